@@ -5,7 +5,7 @@ dgraft_component(core INCLUDE include SOURCES
     election/leader_crash.c election/recv_vote_request.c election/role.c election/transfer.c
     replication/inflight.c replication/on_sent.c replication/peer_lag.c replication/propose.c
     replication/recv_append.c replication/recv_append_reply.c replication/replicate.c replication/thrift.c
-    membership/change.c membership/members.c membership/peers.c membership/removed.c membership/standing.c
+    membership/change.c membership/members.c membership/peers.c membership/removed.c membership/own_membership.c
     membership/rolled_back.c
     snapshots/compact.c snapshots/install.c snapshots/recv_snapshot_chunk.c snapshots/snapshot_donor.c
     snapshots/snapshot_send.c

@@ -19,7 +19,7 @@ bool dgraft_core_heartbeat_is_near(const struct dgraft_core *core)
  * they process a heartbeat, which may be late. If a leader stepped down after one timeout, the cluster could be without
  * a leader until the next one can be elected. Its reads stay safe: either its lease covers them, or a quorum has to
  * answer. */
-static dgraft_time_ns quorum_patience(const struct dgraft_core *core)
+static dgraft_time_ns quorum_max_wait(const struct dgraft_core *core)
 {
     const dgraft_time_ns timeout_ns = core->config.election_timeout_ns;
     return core->config.lease_drift_ppm != 0 ? timeout_ns + timeout_ns / 2 : timeout_ns;
@@ -31,7 +31,7 @@ static void check_quorum(struct step *step)
 {
     struct dgraft_core *core = step->core;
     const dgraft_time_ns heard_ns = dgraft_core_quorum(core, QUORUM_OF_ANSWERED);
-    const dgraft_time_ns timeout_ns = quorum_patience(core);
+    const dgraft_time_ns timeout_ns = quorum_max_wait(core);
     if (core->now_ns - heard_ns >= timeout_ns) {
         dgraft_core_become_follower(step);
         return;

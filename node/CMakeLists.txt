@@ -36,14 +36,14 @@ node_folder(driver/compact compactor.c compactor_history.c)
 node_folder(driver/reconcile reconcile.c reconcile_table.c state_backup.c)
 node_folder(driver/quarantine quarantine.c quarantine_markers.c quarantine_peers.c quarantine_publish.c)
 node_folder(driver/snapshot bound_rule.c bound_rule_disk.c chunk_window.c
-    snapshotter.c snapshotter_backup.c snapshotter_bound.c snapshotter_early.c
-    snapshotter_extras.c snapshotter_first.c snapshotter_followers.c snapshotter_load.c snapshotter_make.c snapshotter_pace.c
+    snapshotter.c snapshotter_backup.c snapshotter_bound.c snapshotter_reorder.c
+    snapshotter_extras.c snapshotter_initial_state.c snapshotter_followers.c snapshotter_load.c snapshotter_make.c snapshotter_pace.c
     snapshotter_postpone.c snapshotter_publish.c snapshotter_rebuild.c snapshotter_receive.c snapshotter_retry.c snapshotter_save.c snapshotter_space.c snapshotter_send.c
     snapshotter_stream.c snapshotter_tail.c snapshotter_verify.c)
 node_folder(driver/scrub scrubber.c)
-node_folder(driver/health assessor_judge.c assessor_room.c assessor_stalls.c assessor_participation.c assessor_stop.c
-    assessor_slow_disk.c assessor_slowness.c assessor_snapshot.c assessor_watch.c)
-node_folder(driver driver.c driver_actions.c driver_calls.c driver_check.c driver_crowd.c driver_fitness.c
+node_folder(driver/health health_tracker_judge.c health_tracker_room.c health_tracker_stalls.c health_tracker_participation.c health_tracker_stop.c
+    health_tracker_slow_disk.c health_tracker_slowness.c health_tracker_snapshot.c health_tracker_watch.c)
+node_folder(driver driver.c driver_actions.c driver_calls.c driver_check.c driver_overload.c driver_health.c
     driver_flight.c driver_forward.c driver_jobs.c driver_leaders.c driver_leave.c driver_receive.c driver_reopen.c
     driver_reorder.c driver_idle.c driver_start.c driver_status.c driver_step.c driver_turn.c options_check.c)
 node_folder(restore node_format.c restore.c restore_source.c restore_state.c stored_base.c stored_refusal.c
@@ -57,12 +57,12 @@ node_folder(client client_answer.c client_attempt.c client_check.c client_cluste
     client_socket.c client_status_poll.c client_status_request.c client_table.c client_target.c client_timers.c
     client_turn.c)
 node_folder(client/threads client_async.c client_queue.c client_threads.c)
-node_folder(client/kv kv_calls.c kv_face.c kv_page.c kv_request.c)
-node_folder(client/caller caller_calls.c caller_face.c caller_request.c)
+node_folder(client/kv kv_calls.c kv_frontend.c kv_page.c kv_request.c)
+node_folder(client/caller caller_calls.c caller_frontend.c caller_request.c)
 node_folder(runtime background_thread.c forks.c listen_default.c loop_role.c node.c node_calls.c node_keys.c
     node_loop.c node_machine.c node_open.c stall_timer.c)
 node_folder(replica/base replica_base.c replica_bookmark.c replica_describe.c replica_leader.c replica_loss.c
-    replica_replies.c replica_unsettled.c)
+    replica_replies.c replica_pending.c)
 node_folder(replica/callers callers.c callers_answers.c callers_decisions.c callers_pool.c callers_program.c
     callers_replies.c callers_sessions.c callers_waiting.c)
 node_folder(replica/calls replica_call_count.c replica_call_pool.c replica_call_result.c replica_call_turn.c

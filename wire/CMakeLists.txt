@@ -33,7 +33,7 @@ dgraft_component(wire INCLUDE include SOURCES
     sealing/aes.c sealing/key_file.c sealing/replays.c sealing/seal_ciphers.c sealing/sealer.c ${DGRAFT_LIBCRYPTO_SOURCES}
     transport/address.c transport/ipv4_text.c transport/memory.c transport/pieces.c transport/seal_peers.c
     transport/sealed.c transport/nng/pair.c ${DGRAFT_BUS_SOURCES}
-    transport/tcp/tcp_client.c transport/tcp/tcp_items.c transport/tcp/tcp_links.c transport/tcp/tcp_patience.c
+    transport/tcp/tcp_client.c transport/tcp/tcp_items.c transport/tcp/tcp_links.c transport/tcp/tcp_max_wait.c
     transport/tcp/tcp_relay.c transport/tcp/tcp_server.c
     transport/udp/udp.c transport/udp/udp_errors.c transport/udp/udp_group.c transport/udp/udp_lookup.c
     transport/udp/udp_names.c transport/udp/udp_path.c transport/udp/udp_pause.c transport/udp/udp_receive.c transport/udp/udp_send.c

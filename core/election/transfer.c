@@ -12,7 +12,7 @@
 
 /* A voter has this part of an election timeout to campaign. It must sync its vote first, and if the next ones were told
  * meanwhile, they could split the votes. */
-#define PATIENCE_SHARE 8u
+#define MAX_WAIT_SHARE 8u
 
 /* If a young voter answers first, the others have this part of an election timeout to answer, too. */
 #define YOUNG_WAIT_SHARE 16u
@@ -175,7 +175,7 @@ static bool choose_target(struct dgraft_core *core)
     const dgraft_node_set untried = ready & ~core->told_to_lead;
     const dgraft_node_set choice = untried != 0 ? untried : ready;
     transfer->target = dgraft_node_set_first((choice & mature) != 0 ? choice & mature : choice);
-    transfer->next_ns = dgraft_core_after(core, core->config.election_timeout_ns / PATIENCE_SHARE);
+    transfer->next_ns = dgraft_core_after(core, core->config.election_timeout_ns / MAX_WAIT_SHARE);
     transfer->told |= dgraft_node_set_of(transfer->target);
     core->told_to_lead |= dgraft_node_set_of(transfer->target);
     return true;

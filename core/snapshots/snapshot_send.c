@@ -50,8 +50,8 @@ static void look_again(struct step *step, struct peer *peer)
 
     /* A chunk is large, so a silent peer gets one per election timeout, not one per heartbeat. */
     const bool silent = core->now_ns - peer->answered_at_ns > core->config.election_timeout_ns;
-    const dgraft_time_ns patience = silent ? core->config.election_timeout_ns : core->config.heartbeat_interval_ns;
-    if (peer->snapshot_acked < size && waited >= patience) {
+    const dgraft_time_ns max_wait = silent ? core->config.election_timeout_ns : core->config.heartbeat_interval_ns;
+    if (peer->snapshot_acked < size && waited >= max_wait) {
         peer->snapshot_sent = peer->snapshot_acked;
         peer->snapshot_slow = true;
         peer->snapshot_at_ns = core->now_ns;

@@ -19,7 +19,7 @@ bool dgraft_client_check_is_due(const struct client_engine *client, const struct
     }
 
     const bool is_change = client_is_command(request) || request->class_ == CLASS_SESSION;
-    const bool is_sent_once = request->kind == client->face->close_kind && !is_change;
+    const bool is_sent_once = request->kind == client->frontend->close_kind && !is_change;
     if (request->server != CLIENT_LEADER || is_sent_once) {
         return false;
     }

@@ -11,7 +11,7 @@ static bool is_other_disk(const struct client_cluster *cluster, dgraft_node_id n
     return disk != 0 && cluster->disks[node - 1] != 0 && cluster->disks[node - 1] != disk;
 }
 
-void dgraft_client_cluster_meet(struct client_cluster *cluster, const struct dgraft_frame_header *sender)
+void dgraft_client_cluster_pin(struct client_cluster *cluster, const struct dgraft_frame_header *sender)
 {
     if (cluster->number == 0) {
         cluster->number = sender->cluster;

@@ -19,7 +19,7 @@ struct client_cluster {
 };
 
 /* Makes the sender's cluster the client's own, unless it has one. */
-void dgraft_client_cluster_meet(struct client_cluster *cluster, const struct dgraft_frame_header *sender);
+void dgraft_client_cluster_pin(struct client_cluster *cluster, const struct dgraft_frame_header *sender);
 
 /* Returns whether an answer comes from the client's cluster. */
 bool dgraft_client_cluster_has(const struct client_cluster *cluster, const struct dgraft_frame_header *sender);

@@ -17,7 +17,7 @@ static struct probe_timer *timer_of(struct client_engine *client, const struct c
 /* Returns whether no duplicate can make the request's outcome false. raftd may refuse a change, and do its copy. */
 static bool tolerates_duplicates(const struct client_engine *client, const struct client_request *request)
 {
-    return request->class_ == CLASS_READ || (client_is_command(request) && client->face->prompt_ns != 0);
+    return request->class_ == CLASS_READ || (client_is_command(request) && client->frontend->prompt_ns != 0);
 }
 
 /* The answer may be to an earlier attempt, so its time counts from the request's beginning. */
@@ -33,7 +33,7 @@ static bool may_copy(struct client_engine *client, const struct client_request *
     if (!tolerates_duplicates(client, request) || client_is_waiter(request)) {
         return false;
     }
-    if (client->mode != CLIENT_LASTING) {
+    if (client->mode != CLIENT_PERSISTENT) {
         return false; /* raftctl asks particular servers, and reports their silence */
     }
     if (client->uses_tcp || dgraft_client_socket_fragments(client, request)) {

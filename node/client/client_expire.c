@@ -220,10 +220,10 @@ static const char *explain_silence(const struct client_engine *client)
 {
     const bool has_own_text =
         foreign_server(client) != NULL || client->uses_tcp || client->keys.current.kind == DGRAFT_KEY_CALLERS;
-    if (has_own_text || client->face->silence == NULL) {
+    if (has_own_text || client->frontend->silence == NULL) {
         return dgraft_client_silence(client);
     }
-    return client->socket.transport->encrypted ? client->face->sealed_silence : client->face->silence;
+    return client->socket.transport->encrypted ? client->frontend->sealed_silence : client->frontend->silence;
 }
 
 /* Ends a request that some server has answered, or that a running server has left unanswered. */
@@ -233,7 +233,7 @@ static void expire_heard(struct client_engine *client, struct client_request *re
     const char *look = dgraft_advice("check the cluster's status with raftctl", "see `raftctl status`");
     if (!dgraft_client_is_in_doubt(request, ENDING_TIMEOUT)) {
         dgraft_client_fail(client, request, ENDING_TIMEOUT, "not done within %g s: %s; %s", seconds, reason, look);
-    } else if (client->face->after_unknown == AFTER_UNKNOWN_LEAVE) {
+    } else if (client->frontend->after_unknown == AFTER_UNKNOWN_LEAVE) {
         dgraft_client_fail(client, request, ENDING_TIMEOUT,
                            "not known to be done within %g s: %s; retry the command to find out", seconds, reason);
     } else {

@@ -31,7 +31,7 @@ enum dgraft_status dgraft_client_keys_open(struct client_engine *client, const c
     }
     const enum dgraft_status status = read_key(client, key_file, &client->keys.current, why, why_bytes);
     if (status == DGRAFT_OK) {
-        client->keys.file = client->host->lasting_path(client->host->context, key_file);
+        client->keys.file = client->host->persistent_path(client->host->context, key_file);
         client->keys.read_at_ns = client_now(client);
     }
     return status;

@@ -96,7 +96,7 @@ enum dgraft_status dgraft_client_open_with(const struct client_config *config, s
     }
 
     client->host = config->host;
-    client->face = config->face;
+    client->frontend = config->frontend;
     client->mode = config->mode;
     client->timeout_ns = config->timeout_ns;
     client->interrupt = -1;

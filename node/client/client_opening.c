@@ -61,7 +61,7 @@ static void begin_request(struct client_engine *client, uint32_t kind, dgraft_ti
     struct client_opening *opening = &client->opening;
     struct client_request *request = &opening->request;
     const struct client_request *newest = opening->commands[opening->command_count - 1];
-    const uint32_t bytes = kind == client->face->open_kind ? client->face->open_bytes : 0;
+    const uint32_t bytes = kind == client->frontend->open_kind ? client->frontend->open_bytes : 0;
     assert(bytes <= sizeof opening->payload && bytes <= newest->payload_bytes);
 
     dgraft_client_opening_pause(client);
@@ -128,9 +128,9 @@ bool dgraft_client_opening_continue(struct client_engine *client, dgraft_time_ns
             dgraft_client_opening_pause(client);
             return has_sent;
         case SESSION_NEEDS_OPEN:
-            return keep_asking(client, client->face->open_kind, now_ns) || has_sent;
+            return keep_asking(client, client->frontend->open_kind, now_ns) || has_sent;
         case SESSION_NEEDS_CLOSE:
-            return keep_asking(client, client->face->close_kind, now_ns) || has_sent;
+            return keep_asking(client, client->frontend->close_kind, now_ns) || has_sent;
         }
     }
     return has_sent;

@@ -140,7 +140,7 @@ int dgraft_client_search_end(struct client_engine *client, const struct dgraft_a
     client->search.forgiven = 0;
     client->relay.is_needed = client_is_relayed(source);
     dgraft_client_redial_end(client);
-    if (client->mode == CLIENT_LASTING) {
+    if (client->mode == CLIENT_PERSISTENT) {
         client->search.last_in_order = client->servers.count - 1; /* the given servers come next */
     }
     if (index >= 0) {

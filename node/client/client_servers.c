@@ -8,7 +8,7 @@
 #include <time.h>
 
 #define REFRESH_NS  NS_PER_S /* the longest that requests wait for a name that has an address */
-#define PATIENCE_NS (50 * NS_PER_MS)
+#define MAX_WAIT_NS (50 * NS_PER_MS)
 
 unsigned dgraft_client_server_count(const struct client_engine *client)
 {
@@ -153,7 +153,7 @@ void dgraft_client_servers_refresh(struct client_engine *client, dgraft_time_ns 
 {
     const dgraft_time_ns wait_ns = client->timeout_ns / 2 < REFRESH_NS ? client->timeout_ns / 2 : REFRESH_NS;
     for (unsigned i = 0;
-         i < client->servers.given_count && client->mode == CLIENT_LASTING && client->cluster.number == 0; i++) {
+         i < client->servers.given_count && client->mode == CLIENT_PERSISTENT && client->cluster.number == 0; i++) {
         struct client_server *server = &client->servers.items[i];
         if (server->is_name && now_ns >= server->looked_up_at_ns + CLIENT_NAME_DOUBTED_NS) {
             take_lookup(client, server, server->looked_up_at_ns);
@@ -169,7 +169,8 @@ void dgraft_client_servers_wake(struct client_engine *client, dgraft_time_ns now
 {
     for (unsigned i = 0; i < client->servers.count; i++) {
         struct client_server *server = &client->servers.items[i];
-        const bool is_missed = server->address_count == 0 && client->mode != CLIENT_LASTING; /* or polls look for it */
+        const bool is_missed =
+            server->address_count == 0 && client->mode != CLIENT_PERSISTENT; /* or polls look for it */
         take_lookup(client, server, now_ns);
         dgraft_client_look_up(client, server, is_missed ? CLIENT_NAME_DOUBTED_NS : CLIENT_NAME_TRUSTED_NS, now_ns);
     }
@@ -203,13 +204,13 @@ static void await_name(struct client_engine *client, struct client_server *serve
     const dgraft_time_ns begun_ns = client_now(client);
     dgraft_time_ns now_ns = begun_ns;
     take_lookup(client, server, now_ns);
-    while (server->lookup != NULL && now_ns - begun_ns < client->servers.patience_ns) {
+    while (server->lookup != NULL && now_ns - begun_ns < client->servers.max_wait_ns) {
         sleep_moment();
         now_ns = client_now(client);
         take_lookup(client, server, now_ns);
     }
     const dgraft_time_ns waited_ns = now_ns - begun_ns;
-    client->servers.patience_ns = waited_ns < client->servers.patience_ns ? client->servers.patience_ns - waited_ns : 0;
+    client->servers.max_wait_ns = waited_ns < client->servers.max_wait_ns ? client->servers.max_wait_ns - waited_ns : 0;
 }
 
 /* Returns whether a name may stand for several hosts: it has two addresses of one family, which lookups list together.
@@ -360,7 +361,7 @@ int dgraft_client_member_add(struct client_engine *client, uint32_t node, const 
         dgraft_client_address_read(text, &address, why, sizeof why) == DGRAFT_OK) {
         return dgraft_client_server_add(client, text);
     }
-    const int index = client->servers.patience_ns > 0 ? dgraft_client_server_add(client, text) : known;
+    const int index = client->servers.max_wait_ns > 0 ? dgraft_client_server_add(client, text) : known;
     if (index >= (int)count && client->servers.items[index].address_count == 0) {
         release_lookup(client, &client->servers.items[index]);
         client->servers.count = count;
@@ -401,7 +402,7 @@ enum dgraft_status dgraft_client_servers_await(struct client_engine *client, dgr
             found += server->address_count > 0 ? 1 : 0;
         }
         if (looking == 0 || client->waited_ns >= client->timeout_ns ||
-            (found > 0 && client->waited_ns >= PATIENCE_NS)) {
+            (found > 0 && client->waited_ns >= MAX_WAIT_NS)) {
             break;
         }
         sleep_moment();
@@ -415,9 +416,9 @@ enum dgraft_status dgraft_client_servers_await(struct client_engine *client, dgr
         return client->servers.lacked_thread ? DGRAFT_STATUS_NO_MEMORY : DGRAFT_STATUS_ADDRESS;
     }
     if (client->mode !=
-        CLIENT_LASTING) { /* otherwise every name may matter later, and no call waits for another's name */
+        CLIENT_PERSISTENT) { /* otherwise every name may matter later, and no call waits for another's name */
         remove_unknown_and_duplicate_servers(client);
-        client->servers.patience_ns = PATIENCE_NS;
+        client->servers.max_wait_ns = MAX_WAIT_NS;
     }
 
     client->servers.given_count = client->servers.count;

@@ -70,7 +70,7 @@ struct client_servers {
     unsigned given_count;          /* the first servers were given at opening; the others were learned */
     unsigned unknown_count;        /* given servers that were left out, because their names did not exist */
     bool lacked_thread;            /* for the first lookup of some name */
-    dgraft_time_ns patience_ns;    /* how long calls may still wait for names: most are found in a file */
+    dgraft_time_ns max_wait_ns;    /* how long calls may still wait for names: most are found in a file */
     dgraft_time_ns names_until_ns; /* until then, requests wait for the lookups of their servers */
 };
 
@@ -92,7 +92,7 @@ int dgraft_client_server_begin(struct client_engine *client, const char *text);
 int dgraft_client_server_note(struct client_engine *client, const char *text);
 
 /* Waits until the name of some server is found, at most for the client's timeout after begun_ns. Unless the client is
- * CLIENT_LASTING, drops the servers whose names do not exist. Returns OK; or ADDRESS or NO_MEMORY, and a sentence, if
+ * CLIENT_PERSISTENT, drops the servers whose names do not exist. Returns OK; or ADDRESS or NO_MEMORY, and a sentence, if
  * no server has an address. */
 enum dgraft_status dgraft_client_servers_await(struct client_engine *client, dgraft_time_ns begun_ns, char *why,
                                                size_t why_bytes);

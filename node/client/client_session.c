@@ -53,7 +53,7 @@ void dgraft_client_session_forget(struct client_engine *client)
  *   3. The other thread submits the command again, and it is applied twice. */
 static void replace_idle_session(struct client_engine *client, dgraft_time_ns idle_ns)
 {
-    const dgraft_time_ns limit_ns = client->face->evictable_ns;
+    const dgraft_time_ns limit_ns = client->frontend->evictable_ns;
     if (limit_ns != 0 && idle_ns > limit_ns && !is_session_in_use(client)) {
         dgraft_client_session_close(client);
         dgraft_client_session_forget(client);
@@ -80,7 +80,7 @@ static enum session_need need_new_session(struct client_engine *client)
  * A change that is still under way may yet come into doubt, and a CLOSE would put it there. */
 static enum session_need retire_session(struct client_engine *client)
 {
-    if (client->face->after_unknown == AFTER_UNKNOWN_SKIP && is_session_in_use(client)) {
+    if (client->frontend->after_unknown == AFTER_UNKNOWN_SKIP && is_session_in_use(client)) {
         return SESSION_NEEDS_ROOM;
     }
     if (client->doubt_sequence != 0) {
@@ -104,7 +104,7 @@ enum session_need dgraft_client_session_prepare(struct client_engine *client)
     }
 
     /* An idle one may end at any time, and its answers with it. */
-    if (idle_ns > client->face->session_idle_ns || !has_sequence_left(client)) {
+    if (idle_ns > client->frontend->session_idle_ns || !has_sequence_left(client)) {
         return retire_session(client);
     }
 
@@ -118,7 +118,7 @@ enum session_need dgraft_client_session_prepare(struct client_engine *client)
 void dgraft_client_session_number(struct client_engine *client, struct client_request *request)
 {
     if (request->class_ == CLASS_SESSION) {
-        request->session = request->kind == client->face->close_kind ? client->session : client->id;
+        request->session = request->kind == client->frontend->close_kind ? client->session : client->id;
         request->sequence = first_sequence(client);
     } else {
         request->session = client_is_command(request) ? client->session : client->id;
@@ -134,7 +134,7 @@ bool dgraft_client_session_is_for(const struct client_engine *client, uint64_t s
 
 void dgraft_client_session_opened(struct client_engine *client, const struct dgraft_client_answer *answer)
 {
-    const bool is_awaited = answer->kind == client->face->open_kind && answer->client == client->id &&
+    const bool is_awaited = answer->kind == client->frontend->open_kind && answer->client == client->id &&
                             dgraft_client_session_is_for(client, answer->sequence);
     if (is_awaited && answer->result == DGRAFT_CLIENT_OK && client->session == 0) {
         client->session = answer->index;
@@ -165,7 +165,7 @@ void dgraft_client_session_failed(struct client_engine *client, const struct cli
         return;
     }
 
-    if (client->face->after_unknown == AFTER_UNKNOWN_SKIP) { /* even after NOT_DONE, the network may hold a copy */
+    if (client->frontend->after_unknown == AFTER_UNKNOWN_SKIP) { /* even after NOT_DONE, the network may hold a copy */
         client->sequence += CLIENT_SESSION_WINDOW;
         client->doubt_sequence = client->sequence;
     } else if (request->outcome.may_have_effect) {
@@ -176,7 +176,7 @@ void dgraft_client_session_failed(struct client_engine *client, const struct cli
 void dgraft_client_session_close(struct client_engine *client)
 {
     if (client->session != 0) {
-        struct client_request request = {.kind = client->face->close_kind,
+        struct client_request request = {.kind = client->frontend->close_kind,
                                          .server = CLIENT_LEADER,
                                          .session = client->session,
                                          .sequence = first_sequence(client)};

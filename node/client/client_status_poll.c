@@ -102,7 +102,7 @@ static uint64_t successor(const struct client_engine *client)
 static void forget_servers(struct client_engine *client, uint64_t kept)
 {
     const unsigned count = client->servers.count;
-    for (unsigned i = count; i-- > client->servers.given_count && client->mode == CLIENT_LASTING;) {
+    for (unsigned i = count; i-- > client->servers.given_count && client->mode == CLIENT_PERSISTENT;) {
         if ((kept >> i & 1) == 0) {
             dgraft_client_server_remove(client, i);
         }
@@ -134,7 +134,7 @@ static void repeat_checks(struct client_engine *client, dgraft_time_ns now_ns)
 /* The first server has named a leader that its status does not show, as a learner does that outlives its cluster. So the
  * client has met no cluster yet, and no check that is under way could succeed. A removed node does this, too, and the
  * leader that it names may well be the right one. */
-static void withdraw_meeting(struct client_engine *client, dgraft_time_ns now_ns)
+static void unpin_cluster(struct client_engine *client, dgraft_time_ns now_ns)
 {
     forget_cluster(client);
     for (unsigned i = 0; i < client->request_count; i++) {
@@ -161,7 +161,7 @@ static void change_cluster(struct client_engine *client, uint64_t number, dgraft
     forget_cluster(client);
     const struct dgraft_frame_header *stranger = &client->servers.items[client->search.target].stranger;
     client->cluster.number = stranger->cluster == number ? 0 : number;
-    dgraft_client_cluster_meet(&client->cluster, stranger);
+    dgraft_client_cluster_pin(&client->cluster, stranger);
     for (unsigned i = client->request_count; i-- > 0;) {
         struct client_request *request = client->requests[i];
         if (client_is_command(request)) {
@@ -169,7 +169,7 @@ static void change_cluster(struct client_engine *client, uint64_t number, dgraft
                 client, request, ENDING_OTHER_CLUSTER,
                 "%s: another cluster has taken the place of the one that was asked, as after a restore; %s",
                 dgraft_client_is_in_doubt(request, ENDING_OTHER_CLUSTER) ? "not known to be done" : "not done",
-                client->face->after_restore);
+                client->frontend->after_restore);
         }
     }
     dgraft_client_resend(client, now_ns);
@@ -219,7 +219,7 @@ static bool accept_new_disks(struct client_engine *client, dgraft_time_ns now_ns
         return false;
     }
     client->cluster = (struct client_cluster){.number = 0};
-    dgraft_client_cluster_meet(&client->cluster, &disks->sender);
+    dgraft_client_cluster_pin(&client->cluster, &disks->sender);
     end_search(&client->status_poll);
     poll_all(client, now_ns);
     dgraft_client_resend(client, now_ns);
@@ -265,8 +265,8 @@ static dgraft_time_ns search_due_ns(const struct client_engine *client)
 {
     const struct client_status_poll *status_poll = &client->status_poll;
     const bool is_urgent = client->mode == CLIENT_WATCHING || has_foreign_server(client);
-    const dgraft_time_ns patience_ns = is_urgent ? 0 : dgraft_min(client->timeout_ns / 10, SEARCH_EVERY_NS);
-    const dgraft_time_ns missing_ns = status_poll->leaderless_since_ns + dgraft_max(patience_ns, MISSING_MIN_NS);
+    const dgraft_time_ns max_wait_ns = is_urgent ? 0 : dgraft_min(client->timeout_ns / 10, SEARCH_EVERY_NS);
+    const dgraft_time_ns missing_ns = status_poll->leaderless_since_ns + dgraft_max(max_wait_ns, MISSING_MIN_NS);
     const uint64_t doublings = is_urgent ? 0 : dgraft_min(status_poll->searches, DOUBLINGS_MAX);
     if (status_poll->all_at_ns == 0) {
         return missing_ns;
@@ -300,7 +300,7 @@ dgraft_time_ns dgraft_client_status_poll_wake(struct client_engine *client, dgra
     if (now_ns >= all_due_ns(client)) {
         judge_round(client, JUDGE_AT_END, now_ns);
     }
-    if (client->mode == CLIENT_LASTING &&
+    if (client->mode == CLIENT_PERSISTENT &&
         client->awake_count > 0) { /* a postponed question has heard from the leader */
         dgraft_client_status_poll_expect(client, now_ns);
     }
@@ -318,7 +318,7 @@ void dgraft_client_status_poll_leader(struct client_engine *client, dgraft_node_
     const bool is_new = leader != status_poll->leader;
     end_search(status_poll);
     status_poll->leader = leader;
-    if (client->mode != CLIENT_LASTING) {
+    if (client->mode != CLIENT_PERSISTENT) {
         return;
     }
     if (status_poll->all_at_ns == 0) {
@@ -400,7 +400,7 @@ enum client_sender dgraft_client_status_poll_take(struct client_engine *client, 
         return judge_header(client, frame);
     }
     if (is_of_first && report.leader == 0 && client->status_poll.leader == 0) {
-        withdraw_meeting(client, now_ns);
+        unpin_cluster(client, now_ns);
         return CLIENT_SENDER_UNDECIDED;
     }
 
@@ -411,7 +411,7 @@ enum client_sender dgraft_client_status_poll_take(struct client_engine *client, 
         return CLIENT_SENDER_UNDECIDED;
     }
     if (client->mode == CLIENT_WATCHING && report.leader != 0) {
-        dgraft_client_cluster_meet(&client->cluster, &frame->header);
+        dgraft_client_cluster_pin(&client->cluster, &frame->header);
     }
 
     const bool is_own = dgraft_client_cluster_take_report(&client->cluster, &frame->header, &report);
@@ -429,7 +429,7 @@ enum client_sender dgraft_client_status_poll_take(struct client_engine *client, 
     } else if (is_own) {
         dgraft_client_redial_take_status(client, source, report.leader, now_ns);
     }
-    if (is_own && client->mode == CLIENT_LASTING && (client->cluster.number != 0 || client->was_declined)) {
+    if (is_own && client->mode == CLIENT_PERSISTENT && (client->cluster.number != 0 || client->was_declined)) {
         learn_members(client, &report, frame->header.from);
     }
     if (!is_own) {

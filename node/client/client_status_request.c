@@ -123,7 +123,7 @@ void dgraft_client_status_poll_resume(struct client_engine *client, dgraft_time_
 {
     struct client_status_poll *status_poll = &client->status_poll;
     const dgraft_time_ns pause_ns = now_ns - status_poll->asking_at_ns;
-    const bool was_idle = client->mode == CLIENT_LASTING && client->request_count == 0;
+    const bool was_idle = client->mode == CLIENT_PERSISTENT && client->request_count == 0;
     if (status_poll->leaderless_since_ns != 0 && (was_idle || pause_ns >= POLL_STALE_NS)) {
         status_poll->leaderless_since_ns += pause_ns;
     }

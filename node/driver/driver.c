@@ -42,7 +42,7 @@ static enum dgraft_status open_modules(struct dgraft_driver *driver, const struc
     dgraft_quarantine_open(&driver->quarantine, &driver->applier, &driver->jobs);
     dgraft_snapshotter_open(&driver->snapshotter, &driver->quarantine, &driver->compactor);
     dgraft_scrubber_open(&driver->scrubber, &driver->snapshotter);
-    dgraft_assessor_open(&driver->assessor, &driver->quarantine);
+    dgraft_health_tracker_open(&driver->health_tracker, &driver->quarantine);
     const enum dgraft_status status = requests && forwarder && applier ? make_core(driver) : DGRAFT_STATUS_NO_MEMORY;
     return status == DGRAFT_OK ? sending : dgraft_why_set(why, status, "%s", dgraft_status_text(status));
 }

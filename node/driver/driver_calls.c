@@ -255,7 +255,8 @@ dgraft_index dgraft_driver_state_index(const struct dgraft_driver *driver)
 
 bool dgraft_driver_removal_prevents_save(const struct dgraft_driver *driver)
 {
-    return dgraft_assessor_is_removed(&driver->assessor) && dgraft_snapshotter_too_early(&driver->snapshotter);
+    return dgraft_health_tracker_is_removed(&driver->health_tracker) &&
+           dgraft_snapshotter_too_early(&driver->snapshotter);
 }
 
 bool dgraft_driver_lacks_first_save(const struct dgraft_driver *driver)
@@ -280,47 +281,47 @@ bool dgraft_driver_rebuilds(const struct dgraft_driver *driver)
 
 bool dgraft_driver_listens_for_leader(const struct dgraft_driver *driver)
 {
-    return dgraft_assessor_listens_for_leader(&driver->assessor);
+    return dgraft_health_tracker_listens_for_leader(&driver->health_tracker);
 }
 
 bool dgraft_driver_misses_leader(const struct dgraft_driver *driver)
 {
-    return dgraft_assessor_misses_leader(&driver->assessor);
+    return dgraft_health_tracker_misses_leader(&driver->health_tracker);
 }
 
 bool dgraft_driver_judge_turns(const struct dgraft_driver *driver, struct dgraft_driver_status *status,
                                dgraft_time_ns due_at_ns)
 {
-    return dgraft_assessor_judge_turns(&driver->assessor, status, due_at_ns);
+    return dgraft_health_tracker_judge_turns(&driver->health_tracker, status, due_at_ns);
 }
 
 void dgraft_driver_status_age(const struct dgraft_driver *driver, struct dgraft_driver_status *status,
                               dgraft_time_ns now_ns)
 {
-    dgraft_assessor_status_age(&driver->assessor, status, now_ns);
+    dgraft_health_tracker_status_age(&driver->health_tracker, status, now_ns);
 }
 
 dgraft_node_set dgraft_driver_removed(const struct dgraft_driver *driver)
 {
-    return dgraft_assessor_removed(&driver->assessor);
+    return dgraft_health_tracker_removed(&driver->health_tracker);
 }
 
 dgraft_index dgraft_driver_removal_of(const struct dgraft_driver *driver, dgraft_node_id id, uint64_t disk_id)
 {
-    return dgraft_assessor_removal_of(&driver->assessor, id, disk_id);
+    return dgraft_health_tracker_removal_of(&driver->health_tracker, id, disk_id);
 }
 
 void dgraft_driver_note_removal(struct dgraft_driver *driver, dgraft_index index)
 {
-    dgraft_assessor_note_removal(&driver->assessor, index);
+    dgraft_health_tracker_note_removal(&driver->health_tracker, index);
 }
 
 void dgraft_driver_note_joined(struct dgraft_driver *driver, dgraft_index index)
 {
-    dgraft_assessor_note_joined(&driver->assessor, index);
+    dgraft_health_tracker_note_joined(&driver->health_tracker, index);
 }
 
 enum driver_participation dgraft_driver_participation(const struct dgraft_driver *driver)
 {
-    return dgraft_assessor_participation(&driver->assessor);
+    return dgraft_health_tracker_participation(&driver->health_tracker);
 }

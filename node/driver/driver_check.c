@@ -51,7 +51,7 @@ const char *dgraft_driver_check(const struct dgraft_driver *driver)
         dgraft_compactor_check(&driver->compactor, &core),
         dgraft_quarantine_check(&driver->quarantine),
         dgraft_snapshotter_check(&driver->snapshotter, &core),
-        dgraft_assessor_check(&driver->assessor),
+        dgraft_health_tracker_check(&driver->health_tracker),
     };
     for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++) {
         if (rules[i] != NULL) {

@@ -33,7 +33,7 @@ void dgraft_driver_note_action(struct dgraft_driver *driver, const struct dgraft
 bool dgraft_driver_may_idle(const struct dgraft_driver *driver, dgraft_time_ns now_ns)
 {
     const dgraft_time_ns timeout_ns = driver->base.options.core.election_timeout_ns;
-    const struct assessor_watch *watch = &driver->assessor.watch;
+    const struct health_tracker_watch *watch = &driver->health_tracker.watch;
     return now_ns >= driver->idle.active_at_ns + QUIET_TIMEOUTS * timeout_ns && watch->cause == HEALTH_CAUSE_NONE &&
            now_ns < watch->looked_at_ns + dgraft_min(timeout_ns, IDLE_MAX_NS) &&
            now_ns < driver->applier.checkpoints.report_at_ns && !driver->base.calls.machine_runs &&

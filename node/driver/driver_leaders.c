@@ -73,16 +73,17 @@ static void mark_commit(struct dgraft_driver *driver, const struct dgraft_core_s
     const dgraft_time_ns commits_ns = driver->base.leads ? 0 : 3 * driver->applier.cost.fixed_ns;
     if (driver->base.now_ns - leaders->marked_at_ns >= moment_ns(driver) + commits_ns) {
         leaders->due = leaders->next_due;
-        leaders->next_due = driver->base.leads ? core->commit : driver->assessor.progress.leader_commit;
+        leaders->next_due = driver->base.leads ? core->commit : driver->health_tracker.progress.leader_commit;
         leaders->marked_at_ns = driver->base.now_ns;
     }
 }
 
 static bool is_fit_to_lead(const struct dgraft_driver *driver, const struct dgraft_core_status *core)
 {
-    const bool is_healthy = driver->assessor.watch.cause == HEALTH_CAUSE_NONE && driver->assessor.progress.caught_up;
+    const bool is_healthy =
+        driver->health_tracker.watch.cause == HEALTH_CAUSE_NONE && driver->health_tracker.progress.caught_up;
     const bool avoids_leading = core->disk_alarm || driver->base.health.reluctant ||
-                                dgraft_assessor_refuses_to_lead(&driver->assessor) ||
+                                dgraft_health_tracker_refuses_to_lead(&driver->health_tracker) ||
                                 atomic_load(&driver->leaving.asked);
     return is_healthy && !avoids_leading && dgraft_node_set_has(core->membership.voters, core->self) &&
            driver->applier.applied >= driver->leaders.due;
@@ -224,8 +225,8 @@ struct driver_leadership dgraft_driver_leadership(const struct dgraft_driver *dr
     dgraft_core_status(driver->core, &core);
     const bool leads = core.leader == core.self;
     const bool rebuilds = driver->applier.state_lost || driver->applier.applied < core.applied;
-    return (struct driver_leadership){.leader = core.leader,
-                                      .own_term = leads ? core.term : 0,
-                                      .is_behind =
-                                          leads && (rebuilds || !dgraft_assessor_applied_this_term(&driver->assessor))};
+    return (struct driver_leadership){
+        .leader = core.leader,
+        .own_term = leads ? core.term : 0,
+        .is_behind = leads && (rebuilds || !dgraft_health_tracker_applied_this_term(&driver->health_tracker))};
 }

@@ -92,7 +92,7 @@ static enum dgraft_status restart_storage(struct dgraft_driver *driver, struct d
         dgraft_health_stop(&driver->base);
     }
 
-    dgraft_assessor_note_restart(&driver->assessor);
+    dgraft_health_tracker_note_restart(&driver->health_tracker);
     return started;
 }
 
@@ -170,11 +170,11 @@ void dgraft_driver_reopen(struct dgraft_driver *driver)
 void dgraft_driver_resume(struct dgraft_driver *driver)
 {
     struct dgraft_why why = {.text = ""};
-    if (!dgraft_driver_files_idle(driver) || !dgraft_assessor_may_resume(&driver->assessor)) {
+    if (!dgraft_driver_files_idle(driver) || !dgraft_health_tracker_may_resume(&driver->health_tracker)) {
         return;
     }
     const enum dgraft_status status = open_again(driver, &why);
-    if (!dgraft_assessor_end_resume(&driver->assessor, status, &why)) {
+    if (!dgraft_health_tracker_end_resume(&driver->health_tracker, status, &why)) {
         dgraft_driver_poison(driver, &why);
     }
 }

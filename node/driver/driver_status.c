@@ -20,14 +20,14 @@ void dgraft_driver_status_catch_up(const struct dgraft_driver *driver, struct dg
 static void report_participation(const struct dgraft_driver *driver, struct dgraft_driver_status *status)
 {
     status->poisoned = driver->base.health.poisoned;
-    status->files_lost = driver->assessor.stop.files_lost;
-    status->poisoned_why = driver->assessor.stop.why;
-    status->waits_for_room = driver->assessor.stop.resume_at_ns != 0;
-    status->came_back = driver->assessor.stop.came_back;
-    status->poisoned_at_ns = driver->base.health.poisoned ? driver->assessor.stop.poisoned_at_ns : 0;
-    status->too_old = status->poisoned && driver->assessor.stop.why.code == DGRAFT_STATUS_TOO_NEW;
-    status->removed = dgraft_assessor_is_removed(&driver->assessor);
-    status->restart_helps = status->poisoned && driver->assessor.stop.restart_helps && !status->removed;
+    status->files_lost = driver->health_tracker.stop.files_lost;
+    status->poisoned_why = driver->health_tracker.stop.why;
+    status->waits_for_room = driver->health_tracker.stop.resume_at_ns != 0;
+    status->came_back = driver->health_tracker.stop.came_back;
+    status->poisoned_at_ns = driver->base.health.poisoned ? driver->health_tracker.stop.poisoned_at_ns : 0;
+    status->too_old = status->poisoned && driver->health_tracker.stop.why.code == DGRAFT_STATUS_TOO_NEW;
+    status->removed = dgraft_health_tracker_is_removed(&driver->health_tracker);
+    status->restart_helps = status->poisoned && driver->health_tracker.stop.restart_helps && !status->removed;
     status->wrong_from = driver->applier.checkpoints.wrong_from;
     status->keeps_snapshot = dgraft_quarantine_holds(&driver->quarantine);
 }
@@ -64,7 +64,7 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     if (driver->log.storage != NULL) { /* it is closed before the last line is logged */
         dgraft_storage_stats(driver->log.storage, &status->storage);
         status->lacks_room = driver->base.health.reported_full || dgraft_log_lacks_space(&driver->log) ||
-                             driver->assessor.room.is_at_bound ||
+                             driver->health_tracker.room.is_at_bound ||
                              driver->snapshotter.receiving.no_space_at == driver->applier.applied + 1;
     }
 
@@ -93,9 +93,9 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     status->remembered_by = driver->peers.admission.remembered_by;
     status->understood = dgraft_peers_understood(&driver->peers);
     status->snapshot_failed = driver->base.health.save_failed;
-    status->own_files_fill = driver->assessor.room.own_files_fill;
+    status->own_files_fill = driver->health_tracker.room.own_files_fill;
     status->snapshot_hindrance = dgraft_bound_hindrance(&driver->snapshotter, status);
-    status->snapshot_advanced_at_ns = driver->assessor.snapshot.advanced_at_ns;
+    status->snapshot_advanced_at_ns = driver->health_tracker.snapshot.advanced_at_ns;
     status->entries_refused = driver->counts.appends_cut + driver->forwarder.refusals;
     status->version = dgraft_applier_known_version(&driver->applier);
     status->own_version = dgraft_machine_version(&driver->base.options.machine);
@@ -106,11 +106,11 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     status->log_time_ahead_ns = dgraft_log_time_ahead_ns(&driver->log);
     dgraft_applier_report_comparison(&driver->applier, &status->comparison);
     dgraft_peers_report_silence(&driver->peers, status);
-    status->room_is_short =
-        driver->assessor.room.kind == DGRAFT_CONSENT_ROOM_SHORT && !dgraft_applier_has_unstored_batch(&driver->applier);
-    status->majority_lacks_room = dgraft_assessor_majority_lacks_room(&driver->assessor, status);
+    status->room_is_short = driver->health_tracker.room.kind == DGRAFT_CONSENT_ROOM_SHORT &&
+                            !dgraft_applier_has_unstored_batch(&driver->applier);
+    status->majority_lacks_room = dgraft_health_tracker_majority_lacks_room(&driver->health_tracker, status);
     dgraft_driver_report_leaders(driver, status);
-    dgraft_assessor_judge_health(&driver->assessor, status);
+    dgraft_health_tracker_judge_health(&driver->health_tracker, status);
 }
 
 bool dgraft_driver_has_address(const struct dgraft_driver *driver, const struct dgraft_member *member,

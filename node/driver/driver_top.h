@@ -11,13 +11,13 @@
  *   driver_turn.c     the order of a turn, and when the next one is due
  *   driver_idle.c     when an idle node skips most of a turn
  *   driver_receive.c  turns datagrams into events and clients' requests
- *   driver_crowd.c    when clients' requests are dropped, so that the members hear each other
+ *   driver_overload.c    when clients' requests are dropped, so that the members hear each other
  *   driver_reorder.c  keeps appends and forwarded commands that come early
  *   driver_forward.c  steps forwarded commands, and serves the layer above the node
  *   driver_jobs.c     the order of the jobs on files
  *   driver_start.c    starts the core with the contents of the storage
  *   driver_reopen.c   opens the storage again, after damage or when a full disk has free space
- *   driver_fitness.c  tells the core what the assessor finds, and stops the node
+ *   driver_health.c  tells the core what the assessor finds, and stops the node
  *   driver_step.c     passes one event through the core
  *   driver_check.c    checks the invariants after a turn
  *   driver_actions.c  hands each action to its module
@@ -28,8 +28,8 @@
 #ifndef DGRAFT_NODE_DRIVER_TOP_H
 #define DGRAFT_NODE_DRIVER_TOP_H
 
-#include "assessor.h"
 #include "early_frames.h"
+#include "health_tracker.h"
 #include "scrubber.h"
 
 /* How many answers the core may wait for. They are stepped after the actions that requested them. */
@@ -57,8 +57,8 @@ struct driver_reorder {
 };
 
 /* Clients' requests on the socket that the members use, too. */
-struct driver_crowd {
-    bool is_crowded;         /* in the last turn, they kept the socket from being emptied */
+struct driver_overload {
+    bool is_overloaded;      /* in the last turn, they kept the socket from being emptied */
     dgraft_time_ns since_ns; /* and in every turn since then */
     dgraft_time_ns last_ns;  /* when they last did */
     size_t requests;         /* in this turn */
@@ -141,7 +141,7 @@ struct dgraft_driver {
     struct driver_event_queue events;
     struct driver_recorder recorder;
     struct driver_scratch scratch;
-    struct driver_crowd crowd;
+    struct driver_overload overload;
     struct driver_reorder reorder;
     struct driver_reopening reopening;
     struct driver_counts counts;
@@ -161,7 +161,7 @@ struct dgraft_driver {
     struct quarantine quarantine;
     struct snapshotter snapshotter;
     struct scrubber scrubber;
-    struct assessor assessor;
+    struct health_tracker health_tracker;
 };
 
 /* Returns whether no other thread uses the storage for a write or a job. */
@@ -226,13 +226,13 @@ enum dgraft_refusal dgraft_driver_prepare_message(struct dgraft_driver *driver, 
 void dgraft_driver_step_message(struct dgraft_driver *driver, const struct dgraft_frame *frame,
                                 struct dgraft_buffer *buffer);
 
-/* driver_crowd.c */
+/* driver_overload.c */
 
 /* Call these before and after a turn's receiving, unless clients have a socket of their own. */
-void dgraft_driver_crowd_begin(struct dgraft_driver *driver);
-void dgraft_driver_crowd_end(struct driver_crowd *crowd, struct driver_intake intake, dgraft_time_ns now_ns);
+void dgraft_driver_overload_begin(struct dgraft_driver *driver);
+void dgraft_driver_overload_end(struct driver_overload *overload, struct driver_intake intake, dgraft_time_ns now_ns);
 /* Counts a request. Returns false if it is to be dropped, as if it were lost. */
-bool dgraft_driver_crowd_admit(struct driver_crowd *crowd, const struct dgraft_client_request *request);
+bool dgraft_driver_overload_admit(struct driver_overload *overload, const struct dgraft_client_request *request);
 
 /* driver_reorder.c */
 
@@ -258,7 +258,7 @@ void dgraft_driver_reopen(struct dgraft_driver *driver);
 /* Resumes after the disk was full, if it has free space again. */
 void dgraft_driver_resume(struct dgraft_driver *driver);
 
-/* driver_fitness.c */
+/* driver_health.c */
 
 /* Once a turn, before what was sent is flushed. */
 void dgraft_driver_watch_health(struct dgraft_driver *driver);

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define TASKS_PATIENCE_NS (600 * NS_PER_S)
-#define CLOSE_PATIENCE_NS (90 * NS_PER_S)
+#define TASKS_MAX_WAIT_NS (600 * NS_PER_S)
+#define CLOSE_MAX_WAIT_NS (90 * NS_PER_S)
 
 static void enter_as_opener(struct dgraft_test *test, const char *function)
 {
@@ -19,9 +19,9 @@ static void enter_as_opener(struct dgraft_test *test, const char *function)
 }
 
 /* Returns whether the user's tasks have ended in time. */
-static bool await_tasks(struct dgraft_test *test, dgraft_time_ns patience_ns)
+static bool await_tasks(struct dgraft_test *test, dgraft_time_ns max_wait_ns)
 {
-    const dgraft_time_ns until_ns = test->now_ns + patience_ns;
+    const dgraft_time_ns until_ns = test->now_ns + max_wait_ns;
     test->tasks_should_end = true;
     dgraft_testing_wake(test, &test->tasks_should_end);
     while (dgraft_testing_find_task(test, NULL) != NULL && test->now_ns < until_ns) {
@@ -33,7 +33,7 @@ static bool await_tasks(struct dgraft_test *test, dgraft_time_ns patience_ns)
 
 static void end_tasks(struct dgraft_test *test)
 {
-    if (!await_tasks(test, TASKS_PATIENCE_NS)) {
+    if (!await_tasks(test, TASKS_MAX_WAIT_NS)) {
         dgraft_testing_give_up(test,
                                "a task has not ended within ten minutes: it waits for something that never happens, "
                                "or goes on after dgraft_test_sleep has returned false");
@@ -143,7 +143,7 @@ static void await_catching_up(struct dgraft_test *test, unsigned leader)
         dgraft_test_start(test, member->id); /* it may just have been added again */
 
         struct dgraft_replica_result result;
-        if (dgraft_replica_read(member->replica, NULL, NULL, &result, dgraft_testing_patience_ms(test)) !=
+        if (dgraft_replica_read(member->replica, NULL, NULL, &result, dgraft_testing_max_wait_ms(test)) !=
             DGRAFT_REPLICA_DONE) {
             dgraft_testing_note_finding(test, "member %u does not catch up: %s", member->id, result.why);
         }
@@ -161,7 +161,7 @@ const char *dgraft_test_settle(struct dgraft_test *test)
     if (leader != 0) {
         await_catching_up(test, leader);
         test_pass_ms(test,
-                     dgraft_testing_patience_ms(test) / 15); /* members compare their states about once a second */
+                     dgraft_testing_max_wait_ms(test) / 15); /* members compare their states about once a second */
     }
     dgraft_testing_check_members(test);
     return report_finding(test);
@@ -214,7 +214,7 @@ uint64_t dgraft_test_close(struct dgraft_test *test)
     if (dgraft_testing_find_task(test, NULL) != NULL) {
         dgraft_testing_end_faults(test);
     }
-    if (!await_tasks(test, CLOSE_PATIENCE_NS)) {
+    if (!await_tasks(test, CLOSE_MAX_WAIT_NS)) {
         stop_everything(test);
         end_tasks(test);
     }

@@ -6,8 +6,8 @@
 #include <stdio.h>
 
 #define ELECTION_TIMEOUT_MS 300u /* the default */
-#define PATIENCE_MS         60000u
-#define PATIENCE_ELECTIONS  20u
+#define MAX_WAIT_MS         60000u
+#define MAX_WAIT_ELECTIONS  20u
 
 static struct test_member *find_member(struct dgraft_test *test, unsigned id)
 {
@@ -220,15 +220,15 @@ unsigned dgraft_testing_stretch_ms(const struct dgraft_test *test, unsigned ms)
     return (unsigned)(ms * timeout_ms / ELECTION_TIMEOUT_MS);
 }
 
-unsigned dgraft_testing_patience_ms(const struct dgraft_test *test)
+unsigned dgraft_testing_max_wait_ms(const struct dgraft_test *test)
 {
-    return dgraft_max32(PATIENCE_MS, dgraft_testing_stretch_ms(test, PATIENCE_ELECTIONS * ELECTION_TIMEOUT_MS));
+    return dgraft_max32(MAX_WAIT_MS, dgraft_testing_stretch_ms(test, MAX_WAIT_ELECTIONS * ELECTION_TIMEOUT_MS));
 }
 
 unsigned dgraft_test_leader(struct dgraft_test *test)
 {
     (void)dgraft_testing_enter(test, __func__);
-    const dgraft_time_ns until_ns = test->now_ns + dgraft_testing_patience_ms(test) * NS_PER_MS;
+    const dgraft_time_ns until_ns = test->now_ns + dgraft_testing_max_wait_ms(test) * NS_PER_MS;
     while (dgraft_testing_find_leader(test) == 0 && test->now_ns < until_ns) {
         test_pass_ms(test, 10);
     }

@@ -199,7 +199,7 @@ unsigned dgraft_testing_find_leader(struct dgraft_test *test);
 unsigned dgraft_testing_stretch_ms(const struct dgraft_test *test, unsigned ms);
 
 /* Returns how long the members may take to elect a leader, or to catch up. */
-unsigned dgraft_testing_patience_ms(const struct dgraft_test *test);
+unsigned dgraft_testing_max_wait_ms(const struct dgraft_test *test);
 
 /* cluster_faults.c */
 

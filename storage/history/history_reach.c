@@ -1,7 +1,7 @@
 /* Tells readers of a directory how far back it reaches (history.h, history_tap.h). */
 #include "disk_format.h"
 #include "file_names.h"
-#include "history_survey.h"
+#include "history_span_scan.h"
 #include "history_tap.h"
 #include "history_view.h"
 #include "inspect_pass.h"
@@ -15,8 +15,8 @@
 struct reach {
     struct dgraft_disk disk;
     const struct dgraft_inspect_summary *summary;
-    struct survey survey;
-    struct survey_stops stops;
+    struct span_scan span_scan;
+    struct span_scan_stops stops;
     uint64_t oldest; /* segment */
     uint64_t log_begin;
     uint64_t log_end;
@@ -34,7 +34,7 @@ static bool list_segments(struct reach *reach, struct dgraft_fs *fs, const char 
         reach->log_end = sequences[count - 1] + 1;
         reach->log_begin = reach->oldest = has_log ? sequences[0] : reach->log_end;
         uint64_t oldest = 0;
-        const int64_t kept = dgraft_survey_list(&reach->disk, &oldest, reach->log_begin, &reach->stops);
+        const int64_t kept = dgraft_span_scan_list(&reach->disk, &oldest, reach->log_begin, &reach->stops);
         if (kept > 0) {
             reach->oldest = oldest;
         }
@@ -46,20 +46,20 @@ static bool list_segments(struct reach *reach, struct dgraft_fs *fs, const char 
 
 /* The batches need not lead to the log's end: the last ones may be damaged, or the node may have received a snapshot, and
  * ended before its log restarted. */
-static struct dgraft_history finish_survey(struct reach *reach)
+static struct dgraft_history finish_span_scan(struct reach *reach)
 {
     const struct dgraft_inspect_summary *summary = reach->summary;
-    struct survey *survey = &reach->survey;
+    struct span_scan *span_scan = &reach->span_scan;
     const dgraft_index last = dgraft_max(summary->last.index, summary->snapshot.index);
-    const bool is_dropped = summary->first.index == 0 && !summary->refused && survey->last != last;
-    if (survey->count == 0) {
-        dgraft_survey_restart(survey, summary->first.index != 0 ? summary->first.index : last + 1);
-    } else if (!summary->running && (survey->last < last || is_dropped)) {
-        survey->damaged = summary->mended > 0 && !is_dropped ? survey->newest : 0;
-        dgraft_survey_restart(survey, last + 1);
+    const bool is_dropped = summary->first.index == 0 && !summary->refused && span_scan->last != last;
+    if (span_scan->count == 0) {
+        dgraft_span_scan_restart(span_scan, summary->first.index != 0 ? summary->first.index : last + 1);
+    } else if (!summary->running && (span_scan->last < last || is_dropped)) {
+        span_scan->damaged = summary->mended > 0 && !is_dropped ? span_scan->newest : 0;
+        dgraft_span_scan_restart(span_scan, last + 1);
     }
 
-    const struct dgraft_history_span newest = dgraft_survey_newest(survey).span;
+    const struct dgraft_history_span newest = dgraft_span_scan_newest(span_scan).span;
     return (struct dgraft_history){newest.first, newest.first_wall_ns, reach->kept_segments};
 }
 
@@ -71,7 +71,8 @@ static uint64_t next_segment(struct reach *reach, uint64_t sequence)
         return next;
     }
     if (next < reach->log_begin) {
-        return dgraft_survey_list(&reach->disk, &next, reach->log_begin, &reach->stops) > 0 ? next : reach->log_begin;
+        return dgraft_span_scan_list(&reach->disk, &next, reach->log_begin, &reach->stops) > 0 ? next
+                                                                                               : reach->log_begin;
     }
 
     uint64_t *sequences = NULL;
@@ -87,9 +88,9 @@ static uint64_t next_segment(struct reach *reach, uint64_t sequence)
 }
 
 /* The inspection has checked the contents of the log's own segments. */
-static enum survey_depth depth_for(const struct dgraft_inspect_summary *summary)
+static enum span_scan_depth depth_for(const struct dgraft_inspect_summary *summary)
 {
-    return summary->mended > 0 || summary->damages > 0 ? SURVEY_CONTENTS : SURVEY_HEADERS;
+    return summary->mended > 0 || summary->damages > 0 ? SPAN_SCAN_CONTENTS : SPAN_SCAN_HEADERS;
 }
 
 struct dgraft_history dgraft_history_of(struct dgraft_fs *fs, const char *directory,
@@ -100,34 +101,34 @@ struct dgraft_history dgraft_history_of(struct dgraft_fs *fs, const char *direct
     if (!list_segments(&reach, fs, directory)) {
         return (struct dgraft_history){.first = 0};
     }
-    if (depth_for(summary) == SURVEY_CONTENTS) { /* the log's first segment may be lost */
-        dgraft_survey_add_break(&reach.stops, reach.log_begin);
+    if (depth_for(summary) == SPAN_SCAN_CONTENTS) { /* the log's first segment may be lost */
+        dgraft_span_scan_add_break(&reach.stops, reach.log_begin);
     }
 
     while (reach.kept_segments > 0 &&
-           dgraft_survey_step(&reach.survey, &reach.disk, disk_id, reach.oldest, &reach.stops)) {
+           dgraft_span_scan_step(&reach.span_scan, &reach.disk, disk_id, reach.oldest, &reach.stops)) {
     }
-    uint64_t sequence = reach.survey.sequence < reach.log_begin ? reach.log_begin : reach.survey.sequence + 1;
+    uint64_t sequence = reach.span_scan.sequence < reach.log_begin ? reach.log_begin : reach.span_scan.sequence + 1;
     for (; sequence < reach.log_end; sequence = next_segment(&reach, sequence)) {
-        (void)dgraft_survey_read(&reach.survey, &reach.disk, disk_id, sequence, depth_for(summary));
+        (void)dgraft_span_scan_read(&reach.span_scan, &reach.disk, disk_id, sequence, depth_for(summary));
     }
-    return finish_survey(&reach);
+    return finish_span_scan(&reach);
 }
 
 /* A running node removes the oldest segments meanwhile. */
-static enum dgraft_status check_segment(struct reach *reach, uint64_t sequence, enum survey_depth depth,
+static enum dgraft_status check_segment(struct reach *reach, uint64_t sequence, enum span_scan_depth depth,
                                         struct dgraft_why *why)
 {
-    struct survey *survey = &reach->survey;
+    struct span_scan *span_scan = &reach->span_scan;
     char name[DGRAFT_KEPT_NAME_BYTES];
-    const uint64_t before = survey->sequence;
+    const uint64_t before = span_scan->sequence;
     if (reach->summary->running && before + 1 != sequence && dgraft_history_lacks(&reach->disk, before)) {
-        *survey = (struct survey){.sequence = 0};
+        *span_scan = (struct span_scan){.sequence = 0};
     }
 
-    const int error = dgraft_survey_read(survey, &reach->disk, reach->summary->identity.store, sequence, depth);
+    const int error = dgraft_span_scan_read(span_scan, &reach->disk, reach->summary->identity.store, sequence, depth);
     reach->checked = sequence;
-    survey->sequence = error == -ENOENT ? before : sequence;
+    span_scan->sequence = error == -ENOENT ? before : sequence;
     dgraft_kept_name(sequence, name);
     const enum dgraft_status status = error != 0 ? dgraft_why_errno(why, &reach->disk, "read", name, error) : DGRAFT_OK;
     return status == DGRAFT_STATUS_NOT_FOUND || status == DGRAFT_STATUS_IO ? DGRAFT_OK : status;
@@ -148,7 +149,7 @@ static enum dgraft_status check_segments(struct reach *reach, uint64_t end, stru
     uint64_t at = reach->checked == 0 ? reach->oldest : next_segment(reach, reach->checked);
     for (; status == DGRAFT_OK && at > reach->checked && at < end; at = next_segment(reach, at)) {
         status =
-            check_segment(reach, at, at < reach->log_begin ? SURVEY_WHOLE_BATCHES : depth_for(reach->summary), why);
+            check_segment(reach, at, at < reach->log_begin ? SPAN_SCAN_WHOLE_BATCHES : depth_for(reach->summary), why);
     }
     return status;
 }
@@ -161,9 +162,10 @@ static enum dgraft_status finish_check(struct reach *reach, struct dgraft_histor
 
     /* Damage in the log concerns the history once the node no longer needs it repaired. */
     const bool counts_log = summary->mended > 0 && summary->damages == 0 && is_history_wanted(&reach->disk);
-    report->unbroken = finish_survey(reach);
-    report->earlier = dgraft_survey_earlier(&reach->survey);
-    report->damaged_segment = dgraft_survey_damaged(&reach->survey, counts_log ? reach->log_end : reach->log_begin);
+    report->unbroken = finish_span_scan(reach);
+    report->earlier = dgraft_span_scan_earlier(&reach->span_scan);
+    report->damaged_segment =
+        dgraft_span_scan_damaged(&reach->span_scan, counts_log ? reach->log_end : reach->log_begin);
     report->is_in_log = report->damaged_segment >= reach->log_begin;
     report->is_missing = report->damaged_segment != 0 && dgraft_history_lacks(&reach->disk, report->damaged_segment);
     return status;
@@ -210,7 +212,7 @@ void dgraft_history_tap_free(struct history_tap *tap)
 static void finish_segment(struct history_tap *tap)
 {
     if (tap->offset != 0) {
-        dgraft_survey_read_rest(&tap->reach.survey, &tap->reach.disk, tap->assumed.identity.store, tap->offset);
+        dgraft_span_scan_read_rest(&tap->reach.span_scan, &tap->reach.disk, tap->assumed.identity.store, tap->offset);
     }
     tap->offset = 0;
 }
@@ -226,15 +228,15 @@ void dgraft_history_tap_segment(struct history_tap *tap, const struct dgraft_seg
     finish_segment(tap);
     tap->is_valid = tap->is_valid && header->sequence > reach->checked &&
                     check_segments(reach, header->sequence, NULL) == DGRAFT_OK &&
-                    check_segment(reach, header->sequence, SURVEY_NO_BATCH, NULL) == DGRAFT_OK;
-    if (tap->is_valid && reach->survey.newest == header->sequence) {
+                    check_segment(reach, header->sequence, SPAN_SCAN_NO_BATCH, NULL) == DGRAFT_OK;
+    if (tap->is_valid && reach->span_scan.newest == header->sequence) {
         tap->offset = DGRAFT_BLOCK_BYTES;
     }
 }
 
 static void take_batch(struct history_tap *tap, const struct dgraft_batch *batch)
 {
-    dgraft_survey_note_batch(&tap->reach.survey, batch, 0);
+    dgraft_span_scan_note_batch(&tap->reach.span_scan, batch, 0);
     tap->offset += batch->length;
 }
 
@@ -254,7 +256,7 @@ void dgraft_history_tap_batch(struct history_tap *tap, const struct dgraft_batch
 void dgraft_history_tap_record(struct history_tap *tap, const struct dgraft_record *record)
 {
     if (tap->undated.count != 0) {
-        dgraft_survey_date_batch(&tap->undated, record);
+        dgraft_span_scan_date_batch(&tap->undated, record);
         take_batch(tap, &tap->undated);
         tap->undated.count = 0;
     }

@@ -3,7 +3,7 @@
 #ifndef DGRAFT_STORAGE_KEPT_SEGMENTS_H
 #define DGRAFT_STORAGE_KEPT_SEGMENTS_H
 
-#include "history_survey.h"
+#include "history_span_scan.h"
 
 struct kept_limits {
     uint64_t wall_ns;
@@ -16,7 +16,7 @@ enum kept_loss { KEPT_ALL = 0, KEPT_NO_SPACE, KEPT_UNWANTED, KEPT_NOT_MOVED };
 
 struct kept_report {
     bool has_more; /* another call should follow at once; then the rest is not set */
-    struct survey survey;
+    struct span_scan span_scan;
     uint64_t kept_segments;
     enum kept_loss loss;
 };
@@ -27,14 +27,14 @@ struct kept_segments {
     bool listed; /* the next four fields are valid */
     uint64_t count;
     uint64_t oldest;
-    struct survey_stops stops;
+    struct span_scan_stops stops;
     uint64_t end;
     uint64_t stamped;      /* the next one that gets its time */
     uint64_t oldest_at_ns; /* when the oldest was dropped; 0: not read yet */
-    struct survey survey;
-    uint64_t surveyed_from; /* the oldest segment, the snapshot and the breaks when that began */
-    uint64_t surveyed_after;
-    uint64_t surveyed_breaks;
+    struct span_scan span_scan;
+    uint64_t scanned_from; /* the oldest segment, the snapshot and the breaks when that began */
+    uint64_t scanned_after;
+    uint64_t scanned_breaks;
     enum kept_loss loss;
 };
 

@@ -2,7 +2,7 @@
  * from the log. */
 #include "recovery_pass.h"
 
-#include "stateless.h"
+#include "missing_state.h"
 #include "storage_why.h"
 
 #include <errno.h>
@@ -124,7 +124,7 @@ enum dgraft_status dgraft_pass_state(struct dgraft_pass *pass)
 
     dgraft_disk_path(pass->disk, DGRAFT_STATE_FILE, path);
     if (status == DGRAFT_STATUS_NOT_FOUND) {
-        return forget_state(pass, slots, dgraft_why_stateless(pass->why, pass->disk));
+        return forget_state(pass, slots, dgraft_why_missing_state(pass->why, pass->disk));
     }
     if (status != DGRAFT_OK) {
         return status;

@@ -115,7 +115,7 @@ complain < <(tsort <<<"$calls" 2>&1 >/dev/null | sed -E 's/^tsort: //; s|.*conta
 sources=(node/driver/*.[ch] node/driver/*/*.[ch])
 [ "${2:-}" != --source ] || sources+=("$3")
 owners='(base|jobs|log|peers|sender|requests|forwarder|applier'
-owners+='|compactor|quarantine|snapshotter|scrubber|assessor)'
+owners+='|compactor|quarantine|snapshotter|scrubber|health_tracker)'
 complain < <(grep -nE "(driver->$owners\.|[a-z]->$owners->)[][a-z_.>-]+( [-+|&]?= |\+\+|--;)" "${sources[@]}" |
     sed 's/$/  <- assigns to another module/')
 

@@ -45,7 +45,7 @@ dgraft_uses_private(raftctl_backup PRIVATE admin driver/private)
 
 # Commands for files and directories
 raftctl_folder(format LINKS raftctl_common dgraft_status
-    SOURCES command_format.c format_damaged.c format_from.c format_hint.c format_join.c format_other.c format_rest.c
+    SOURCES command_format.c format_damaged.c format_from.c format_hint.c format_join.c format_opaque.c format_salvage.c
             format_sessions.c format_snapshot.c format_spool.c command_restore.c format_options.c)
 dgraft_uses_private(raftctl_format PRIVATE directory restore state system) # the decoders of a snapshot
 raftctl_folder(key LINKS raftctl_common

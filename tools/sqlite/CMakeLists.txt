@@ -11,7 +11,7 @@ if(NOT SQLite3_FOUND)
 endif()
 
 add_library(sql_state STATIC state/sql_apply.c state/sql_block.c state/sql_command.c
-    state/sql_directory.c state/sql_filter.c state/sql_image.c state/sql_machine.c state/sql_map.c state/sql_room.c
+    state/sql_directory.c state/sql_filter.c state/sql_image.c state/sql_machine.c state/sql_map.c state/sql_reserve.c
     state/sql_rules.c state/sql_saving.c state/sql_spool.c state/sql_state.c)
 target_include_directories(sql_state PUBLIC state PRIVATE "${PROJECT_SOURCE_DIR}/storage/names")
 target_include_directories(sql_state SYSTEM PUBLIC "${DGRAFT_UTHASH}")
@@ -19,7 +19,7 @@ dgraft_uses_private(sql_state PUBLIC state)
 target_link_libraries(sql_state PUBLIC dgraft::dgraft)
 
 add_library(sql_member STATIC member/ahead/sql_ahead.c member/ahead/sql_search.c
-    member/sql_beside.c member/sql_cache.c member/sql_card.c member/sql_claim.c
+    member/sql_sibling.c member/sql_cache.c member/sql_stub.c member/sql_claim.c
     member/sql_cluster.c member/sql_connection.c member/sql_gate.c member/sql_guest.c member/sql_host.c
     member/sql_link.c member/sql_member.c member/sql_outcome.c member/sql_pace.c member/sql_process.c
     member/sql_queue.c member/sql_report.c member/sql_socket.c member/sql_space.c member/sql_startup.c

@@ -12,7 +12,7 @@ _Static_assert(sizeof(void *) != 8 ||
                    (CALLER_RESULT_BYTES == 632 && offsetof(struct dgraft_replica_result, cause) == 611),
                "programs that were built with 0.5.0's header keep working");
 
-const struct client_face *dgraft_client_caller_face(void);
+const struct client_frontend *dgraft_client_caller_frontend(void);
 
 /* As dgraft_caller_open, on any host that has a scheduler. The host is retained until the caller is freed. */
 struct dgraft_caller *dgraft_client_open_caller(const struct client_host *host,

@@ -173,7 +173,7 @@ const struct client_host *dgraft_client_system_host(void)
                                               .relays = dgraft_tcp_client_relays,
                                               .tag_peer = dgraft_tcp_client_tag_peer,
                                               .read_key = read_key_file,
-                                              .lasting_path = absolute_path,
+                                              .persistent_path = absolute_path,
                                               .lookup_begin = dgraft_lookup_begin,
                                               .lookup_result = dgraft_lookup_result,
                                               .lookup_release = dgraft_lookup_release,

@@ -42,7 +42,7 @@ struct client_host {
     enum dgraft_status (*read_key)(void *context, const char *path, struct dgraft_key *out, char *why,
                                    size_t why_bytes);
     /* Returns a path by which a key file can be read again, transferred; NULL if it cannot, as with a pipe. */
-    char *(*lasting_path)(void *context, const char *path);
+    char *(*persistent_path)(void *context, const char *path);
     /* Begins to look up the name in "HOST:PORT", which dgraft_client_address_read has accepted. Returns NULL if it
      * cannot. */
     void *(*lookup_begin)(void *context, const char *text);

@@ -1,7 +1,7 @@
 /* The calls of dgraft/kv.h: checks their arguments, makes requests of them, and reads the answers. */
 #include "admin_escape.h"
 #include "client_threads.h"
-#include "kv_face.h"
+#include "kv_frontend.h"
 #include "kv_page.h"
 #include "kv_request.h"
 #include "min_max.h"
@@ -39,7 +39,7 @@ struct dgraft_kv *dgraft_kv_open(const char *servers, const char *key_file, unsi
 {
     char text[CLIENT_WHY_BYTES];
     const struct shared_settings settings = {
-        .host = dgraft_client_system_host(), .face = dgraft_client_kv_face(), .timeout_ms = timeout_ms};
+        .host = dgraft_client_system_host(), .frontend = dgraft_client_kv_frontend(), .timeout_ms = timeout_ms};
     struct shared_client *shared = dgraft_client_open_shared(&settings, servers, key_file, text);
     if (shared == NULL && why != NULL) {
         (void)snprintf(why, DGRAFT_KV_WHY_BYTES, "%s", text);

@@ -179,8 +179,8 @@ static void sort_finished(struct client_queue *queue)
 
 void dgraft_client_queue_turn(struct client_queue *queue, dgraft_time_ns wait_ns)
 {
-    const dgraft_time_ns patience_ns = dgraft_min(wait_ns, begin_queued(queue));
-    dgraft_client_turn(queue->client, client_list_is_empty(&queue->ended) ? patience_ns : 0);
+    const dgraft_time_ns max_wait_ns = dgraft_min(wait_ns, begin_queued(queue));
+    dgraft_client_turn(queue->client, client_list_is_empty(&queue->ended) ? max_wait_ns : 0);
     sort_finished(queue);
 }
 

@@ -47,8 +47,12 @@ struct shared_client *dgraft_client_open_shared(const struct shared_settings *se
         own.timeout_ms = CLIENT_TIMEOUT_DEFAULT_MS;
     }
 
-    const struct client_config config = {
-        servers != NULL ? servers : "", key_file, own.timeout_ms * NS_PER_MS, CLIENT_LASTING, own.host, own.face};
+    const struct client_config config = {servers != NULL ? servers : "",
+                                         key_file,
+                                         own.timeout_ms * NS_PER_MS,
+                                         CLIENT_PERSISTENT,
+                                         own.host,
+                                         own.frontend};
     char text[CLIENT_WHY_BYTES] = "";
     struct client_engine *client = NULL;
     struct shared_client *shared = NULL;

@@ -14,7 +14,7 @@ struct shared_client; /* opaque */
 /* What an owner needs for its calls. It lasts as long as they do, also after the client is closed. */
 struct shared_settings {
     const struct client_host *host;
-    const struct client_face *face;
+    const struct client_frontend *frontend;
     unsigned timeout_ms; /* 0, at opening: ten seconds */
     uint32_t program;    /* of a caller */
 };

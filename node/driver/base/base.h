@@ -78,7 +78,7 @@ struct base {
     bool leads;
     bool turn_requested; /* the next turn is due at once */
     bool closing;
-    enum initial_state initial_state; /* see snapshotter_first.c */
+    enum initial_state initial_state; /* see snapshotter_initial_state.c */
     struct base_callbacks calls;
     struct base_lines lines;
     struct health health;

@@ -11,7 +11,7 @@
 #include "log.h"
 
 struct compactor_history {
-    struct survey known; /* as the last job found it */
+    struct span_scan known; /* as the last job found it */
     uint64_t kept_segments;
     dgraft_index gap_after; /* the newest gap that was logged */
     bool is_stale;          /* a job is due at once */

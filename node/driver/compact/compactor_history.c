@@ -23,14 +23,14 @@ static void tick_history(void *owner, struct job_result *result)
 static void warn_of_gap(struct compactor *compactor)
 {
     struct compactor_history *history = &compactor->history;
-    const struct dgraft_history_spans earlier = dgraft_survey_earlier(&history->report.survey);
+    const struct dgraft_history_spans earlier = dgraft_span_scan_earlier(&history->report.span_scan);
     const dgraft_index before = earlier.count > 0 ? earlier.items[earlier.count - 1].last : 0;
     if (compactor->base->options.storage.keep_log_ns != 0 && before > history->gap_after) {
         dgraft_base_log(compactor->base, DGRAFT_LOG_WARNING,
                         "this node's history lacks entries %llu to %llu. A later point can be restored from it only "
                         "with a backup that was made after them",
                         (unsigned long long)before + 1,
-                        (unsigned long long)dgraft_survey_newest(&history->report.survey).span.first - 1);
+                        (unsigned long long)dgraft_span_scan_newest(&history->report.span_scan).span.first - 1);
         history->gap_after = before;
     }
 }
@@ -54,7 +54,7 @@ static bool finish_history(void *owner, const struct job_result *result, struct 
     }
 
     warn_of_gap(compactor);
-    history->known = history->report.survey;
+    history->known = history->report.span_scan;
     history->kept_segments = history->report.kept_segments;
     if (loss != KEPT_ALL && (loss != history->warned_of || base->now_ns >= history->warned_at_ns + WARN_EVERY_NS)) {
         history->warned_of = loss;
@@ -63,7 +63,7 @@ static bool finish_history(void *owner, const struct job_result *result, struct 
                         "the old log segments in %s/" DGRAFT_KEPT_FOLDER
                         " %s: this node's history begins with entry %llu",
                         base->options.directory, causes[loss],
-                        (unsigned long long)dgraft_survey_newest(&history->known).span.first);
+                        (unsigned long long)dgraft_span_scan_newest(&history->known).span.first);
     }
     return false;
 }
@@ -101,10 +101,10 @@ dgraft_time_ns dgraft_compactor_wake_at(const struct compactor *compactor)
 void dgraft_compactor_status(const struct compactor *compactor, struct dgraft_driver_status *status)
 {
     const struct compactor_history *history = &compactor->history;
-    const struct survey *known = &history->known;
-    const struct dgraft_history_span newest = dgraft_survey_newest(known).span;
+    const struct span_scan *known = &history->known;
+    const struct dgraft_history_span newest = dgraft_span_scan_newest(known).span;
     status->history = (struct dgraft_history){newest.first, newest.first_wall_ns, history->kept_segments};
-    status->earlier_history = dgraft_survey_earlier(known);
+    status->earlier_history = dgraft_span_scan_earlier(known);
     status->keep_log_ns = compactor->base->options.storage.keep_log_ns;
-    status->history_missing_ns = dgraft_survey_missing_ns(known, status->keep_log_ns, compactor->base->wall_ns);
+    status->history_missing_ns = dgraft_span_scan_missing_ns(known, status->keep_log_ns, compactor->base->wall_ns);
 }

@@ -256,7 +256,7 @@ enum driver_participation dgraft_driver_participation(const struct dgraft_driver
     "then add the others; or give every member a copy, and use dgraft_replica_restore with `from_state` and its "      \
     "`version`"
 
-/* How an operator says that a state has no data which the log lacks (snapshotter_first.c). */
+/* How an operator says that a state has no data which the log lacks (snapshotter_initial_state.c). */
 #define BEGAN_EMPTY_TEXT "rename " DGRAFT_UNSAVED_FILE " to " DGRAFT_EMPTY_FILE
 
 /* Why `clear` is not called for a state that may have such data. */

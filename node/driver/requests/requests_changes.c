@@ -220,7 +220,7 @@ static bool stays_in_reach(struct requests *requests, struct dgraft_change *chan
     return old == 0;
 }
 
-/* A new member must begin with the snapshot if the log may lack earlier data (snapshotter_first.c). */
+/* A new member must begin with the snapshot if the log may lack earlier data (snapshotter_initial_state.c). */
 static bool new_member_gets_all(struct requests *requests, struct dgraft_change *change,
                                 const struct dgraft_core_status *core)
 {

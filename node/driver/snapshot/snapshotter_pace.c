@@ -1,5 +1,5 @@
 /* Measures whether this node gets nearer to a shorter log: by making its snapshot, by removing the old files, or by
- * sending the last snapshot to followers for which the next one waits. assessor_snapshot.c acts on that. */
+ * sending the last snapshot to followers for which the next one waits. health_tracker_snapshot.c acts on that. */
 #include "snapshotter_parts.h"
 
 void dgraft_pace_note_begun(struct snapshotter *snapshotter)

@@ -55,9 +55,9 @@ struct operation_tries {
     bool in_doubt;               /* one went to an earlier leadership, which may have carried it out */
 };
 
-#define UNSETTLED_MAX 16u
+#define PENDING_MAX 16u
 
-struct unsettled_operation {
+struct pending_operation {
     enum operation_kind kind; /* 0: the place is free */
     dgraft_node_id id;
     uint32_t version;
@@ -65,13 +65,13 @@ struct unsettled_operation {
     struct operation_tries tries;
 };
 
-/* replica_unsettled.c. Any thread may call these. */
+/* replica_pending.c. Any thread may call these. */
 
 /* Returns whether a request for the same operation may still take effect, and copies its tries unless that is NULL. */
-bool dgraft_unsettled_find(struct dgraft_replica *replica, const struct operation *operation,
-                           struct operation_tries *tries);
-void dgraft_unsettled_note(struct dgraft_replica *replica, const struct operation *operation,
-                           const struct operation_tries *tries);
-void dgraft_unsettled_forget(struct dgraft_replica *replica, const struct operation *operation);
+bool dgraft_pending_find(struct dgraft_replica *replica, const struct operation *operation,
+                         struct operation_tries *tries);
+void dgraft_pending_note(struct dgraft_replica *replica, const struct operation *operation,
+                         const struct operation_tries *tries);
+void dgraft_pending_forget(struct dgraft_replica *replica, const struct operation *operation);
 
 #endif

@@ -117,7 +117,7 @@ struct dgraft_replica {
     struct call_pool *pool;
     struct callers *callers; /* part of the pool */
     struct replica_operating *operating;
-    struct unsettled_operation unsettled[UNSETTLED_MAX]; /* protected by the lock, and still read after closing */
+    struct pending_operation pending[PENDING_MAX]; /* protected by the lock, and still read after closing */
 };
 
 /* Returns whether a member votes, or will when it has caught up. */

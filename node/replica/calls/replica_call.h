@@ -251,7 +251,7 @@ dgraft_calls_explain(struct dgraft_replica_result *result, enum dgraft_replica_e
 enum dgraft_replica_end dgraft_calls_explain_timeout(struct dgraft_replica *replica, enum dgraft_replica_end end,
                                                      struct dgraft_replica_result *result);
 /* Adds to the sentence that an operation may still take effect. Returns UNKNOWN. */
-enum dgraft_replica_end dgraft_calls_explain_unsettled(struct dgraft_replica_result *result);
+enum dgraft_replica_end dgraft_calls_explain_pending(struct dgraft_replica_result *result);
 /* The same for work on this member alone, which `activity` names. */
 enum dgraft_replica_end dgraft_calls_explain_slow(struct dgraft_replica *replica, enum dgraft_replica_end end,
                                                   const char *activity, struct dgraft_replica_result *result);

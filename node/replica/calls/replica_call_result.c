@@ -67,7 +67,7 @@ static enum dgraft_replica_end explain_participation(const struct call *call, en
     return dgraft_calls_explain(result, end, "%s%s", doubt, status.why);
 }
 
-enum dgraft_replica_end dgraft_calls_explain_unsettled(struct dgraft_replica_result *result)
+enum dgraft_replica_end dgraft_calls_explain_pending(struct dgraft_replica_result *result)
 {
     const size_t used = strlen(result->why);
     (void)snprintf(result->why + used, sizeof result->why - used,
@@ -87,10 +87,10 @@ static enum dgraft_replica_end report_operation(const struct call *call, enum co
     }
 
     (void)dgraft_calls_explain_timeout(call->replica, DGRAFT_REPLICA_NOT_DONE, result);
-    if (state == COMMAND_UNSENT && !dgraft_unsettled_find(call->replica, operation, NULL)) {
+    if (state == COMMAND_UNSENT && !dgraft_pending_find(call->replica, operation, NULL)) {
         return DGRAFT_REPLICA_NOT_DONE;
     }
-    return dgraft_calls_explain_unsettled(result);
+    return dgraft_calls_explain_pending(result);
 }
 
 static bool has_lost_result(const struct call *call)

@@ -151,8 +151,8 @@ static enum dgraft_replica_end end_without_slot(struct dgraft_replica *replica, 
     } else {
         (void)dgraft_calls_explain_timeout(replica, end, result);
     }
-    return arguments->kind == CALL_OPERATION && dgraft_unsettled_find(replica, arguments->command, NULL)
-               ? dgraft_calls_explain_unsettled(result)
+    return arguments->kind == CALL_OPERATION && dgraft_pending_find(replica, arguments->command, NULL)
+               ? dgraft_calls_explain_pending(result)
                : end;
 }
 
@@ -299,9 +299,9 @@ enum dgraft_replica_end dgraft_calls_operate(struct dgraft_replica *replica, con
         !atomic_load(&replica->closing) || !dgraft_replica_hold()) {
         return end;
     }
-    const bool is_unsettled = dgraft_unsettled_find(replica, operation, NULL);
+    const bool is_pending = dgraft_pending_find(replica, operation, NULL);
     dgraft_replica_release();
-    return is_unsettled ? DGRAFT_REPLICA_GIVEN_UP : end;
+    return is_pending ? DGRAFT_REPLICA_GIVEN_UP : end;
 }
 
 enum dgraft_replica_start dgraft_calls_operate_async(struct dgraft_replica *replica, const struct operation *operation,

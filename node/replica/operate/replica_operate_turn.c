@@ -192,7 +192,7 @@ static void send_to_leader(struct dgraft_replica *replica, struct dgraft_driver 
     tries->leader = core->leader;
     tries->term = core->term;
     tries->membership = core->membership.index;
-    dgraft_unsettled_note(replica, operation, tries); /* before its caller can be told UNKNOWN */
+    dgraft_pending_note(replica, operation, tries); /* before its caller can be told UNKNOWN */
     progress->sent = dgraft_calls_mark_sent(operating->queue.first);
     const struct dgraft_request request = {
         .request = {.kind = REPLICA_OPERATE,
@@ -211,7 +211,7 @@ static void send_to_leader(struct dgraft_replica *replica, struct dgraft_driver 
 static void settle_oldest(struct dgraft_replica *replica, enum dgraft_replica_end end, const char *why,
                           const char *rest)
 {
-    dgraft_unsettled_forget(replica, dgraft_calls_operation(replica->operating->queue.first));
+    dgraft_pending_forget(replica, dgraft_calls_operation(replica->operating->queue.first));
     dgraft_operate_end(pop_oldest(replica->operating), end, "%s%s", why, rest);
 }
 
@@ -221,7 +221,7 @@ static enum dgraft_replica_end unseen_outcome(struct dgraft_replica *replica, co
     if (replica->operating->progress.sent) {
         return DGRAFT_REPLICA_UNKNOWN;
     }
-    if (dgraft_unsettled_find(replica, operation, NULL)) {
+    if (dgraft_pending_find(replica, operation, NULL)) {
         return DGRAFT_REPLICA_GIVEN_UP; /* an earlier call has sent it, and no further one can find out */
     }
     return DGRAFT_REPLICA_NOT_DONE;
@@ -347,7 +347,7 @@ static void step_oldest(struct dgraft_replica *replica, struct dgraft_driver *dr
     dgraft_driver_status(driver, &status);
     if (progress->stage == STAGE_IDLE) {
         progress->began_ns = now_ns;
-        progress->continues = dgraft_unsettled_find(replica, operation, &progress->tries);
+        progress->continues = dgraft_pending_find(replica, operation, &progress->tries);
         enter_stage(progress, STAGE_READING);
     }
     if (progress->stage == STAGE_READING && progress->read_done) {

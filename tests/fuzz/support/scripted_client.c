@@ -2,7 +2,7 @@
 #include "scripted_client.h"
 
 #include <dgraft/membership.h>
-#include <kv_face.h>
+#include <kv_frontend.h>
 #include <stdio.h>
 #include <time.h>
 
@@ -185,7 +185,7 @@ enum dgraft_status dgraft_client_open_with(const struct client_config *options, 
     return dgraft_client_open(options->servers, options->key_file, options->timeout_ns, out, why, why_bytes);
 }
 
-const struct client_face *dgraft_client_kv_face(void)
+const struct client_frontend *dgraft_client_kv_frontend(void)
 {
     return NULL;
 }

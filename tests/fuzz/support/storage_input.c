@@ -164,7 +164,7 @@ static void put_files(struct memory_fs *memory, uint8_t flags)
         if (files.there[i] && (flags & STORAGE_INPUT_FIX) != 0) {
             fix_file(i, store);
         }
-        if (files.there[i] && (i > 0 || (flags & STORAGE_INPUT_STATELESS) == 0)) {
+        if (files.there[i] && (i > 0 || (flags & STORAGE_INPUT_MISSING_STATE) == 0)) {
             memory_fs_put(memory, "node", path, files.bytes[i], files.sizes[i]);
         }
         memset(files.bytes[i], 0, files.sizes[i]);

@@ -13,7 +13,7 @@
 #include "memory_fs.h"
 
 enum { STORAGE_INPUT_FILES = 7, STORAGE_INPUT_FILE_BYTES = 65536 };
-enum { STORAGE_INPUT_FIX = 1, STORAGE_INPUT_STATELESS = 2, STORAGE_INPUT_SCENE = 4 };
+enum { STORAGE_INPUT_FIX = 1, STORAGE_INPUT_MISSING_STATE = 2, STORAGE_INPUT_SCENE = 4 };
 
 /* The same file system each time: valid until the next call. */
 struct memory_fs *storage_input(const uint8_t *bytes, size_t size);

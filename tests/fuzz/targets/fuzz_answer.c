@@ -19,7 +19,7 @@
 #include <dgraft/record.h>
 #include <dgraft/session_entry.h>
 #include <kv_command.h>
-#include <kv_face.h>
+#include <kv_frontend.h>
 
 #include <netdb.h>
 #include <stdlib.h>
@@ -38,7 +38,7 @@ struct scene {
     struct client_engine *client;
     struct client_request asks[ASKS];
     bool begun[ASKS];
-    bool has_face;           /* the first request has chosen it */
+    bool has_frontend;       /* the first request has chosen it */
     uint8_t *payloads[ASKS]; /* of a caller's requests */
     dgraft_time_ns now_ns;
 };
@@ -178,7 +178,8 @@ static size_t answer(struct scene *scene, unsigned which, const uint8_t *data, s
         .cluster = 5 + (which >> 2 & 1), .from = 1 + (which >> 3 & 3), .store = which >> 5 & 3};
     const uint64_t round = scene->client->status_poll.round * CLIENT_SERVERS_MAX * NAME_ADDRESSES_MAX;
     const uint32_t result = 1 + data[1] % 6u;
-    const bool refuses_call = scene->client->face == dgraft_client_caller_face() && result == DGRAFT_CLIENT_REFUSED;
+    const bool refuses_call =
+        scene->client->frontend == dgraft_client_caller_frontend() && result == DGRAFT_CLIENT_REFUSED;
     const struct dgraft_client_answer made = {.client = polled ? scene->client->id : ask->session,
                                               .sequence = polled ? round + data[0] : ask->sequence,
                                               .index = refuses_call ? data[2] % 4u : 9,
@@ -239,16 +240,16 @@ static void begin(struct scene *scene, unsigned which)
     static const uint8_t payload[MESSAGE_BYTES_MAX / 8] = {1, 0, 0, 0, 0, 0, 0, 0, 'k'};
     const uint32_t kind = which >= 240 ? KV_PUT_IF_ABSENT + which % 3 : 1 + which % 4;
     const uint32_t bytes = kind == DGRAFT_ADMIN_STATUS ? 0 : kind == KV_PUT ? sizeof payload : KV_KEY_HEAD_BYTES + 1;
-    if (!scene->has_face && which / 16 == 14) {
-        scene->client->face = dgraft_client_caller_face();
+    if (!scene->has_frontend && which / 16 == 14) {
+        scene->client->frontend = dgraft_client_caller_frontend();
     }
-    scene->has_face = true;
+    scene->has_frontend = true;
     for (unsigned i = 0; i < ASKS; i++) {
         if (!scene->begun[i]) {
             scene->asks[i] = (struct client_request){.kind = kind, .payload = payload, .payload_bytes = bytes};
-            const bool by_index = (which & 4) != 0 && scene->client->mode != CLIENT_LASTING;
+            const bool by_index = (which & 4) != 0 && scene->client->mode != CLIENT_PERSISTENT;
             scene->asks[i].server = by_index ? (int)(which >> 3) % (int)scene->client->servers.count : CLIENT_LEADER;
-            if (scene->client->face == dgraft_client_caller_face()) {
+            if (scene->client->frontend == dgraft_client_caller_frontend()) {
                 prepare_call(scene, i, which);
             }
             scene->begun[i] = dgraft_client_begin(scene->client, &scene->asks[i]);
@@ -317,7 +318,7 @@ static void release_lookup(void *context, void *lookup)
 static void scene_begin(struct scene *scene, enum client_mode mode)
 {
     const struct client_config options = {"127.0.0.1:7001,127.0.0.1:7002", NULL, 5000 * MS, mode, &scene->host,
-                                          dgraft_client_kv_face()};
+                                          dgraft_client_kv_frontend()};
     char why[CLIENT_WHY_BYTES];
     memset(scene, 0, sizeof *scene);
     scene->transport = (struct dgraft_transport){.ops = &ops, .datagram_bytes_max = DATAGRAM_BYTES};

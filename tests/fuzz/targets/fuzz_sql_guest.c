@@ -68,10 +68,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     cluster = (struct sql_cluster){.path = scratch_path("card", path), .id = 1, .settled_epoch = 1};
     require(sql_machine_open(&cluster.machine, scratch_path("", directory), NULL, NULL) == 0);
     cluster.machine.unconfirmed = false;
-    const int card = open(path, O_CREAT | (choice & 1 ? O_RDONLY : O_RDWR), 0600);
-    require(card >= 0 && socketpair(AF_UNIX, SOCK_STREAM, 0, ends) == 0);
-    require(sql_socket_send_hello(ends[0], (struct sql_hello){1u + choice / 128u, choice & 2u, 1000}, card));
-    require(write(ends[0], input.at, input.left) == (ssize_t)input.left && close(card) == 0);
+    const int stub = open(path, O_CREAT | (choice & 1 ? O_RDONLY : O_RDWR), 0600);
+    require(stub >= 0 && socketpair(AF_UNIX, SOCK_STREAM, 0, ends) == 0);
+    require(sql_socket_send_hello(ends[0], (struct sql_hello){1u + choice / 128u, choice & 2u, 1000}, stub));
+    require(write(ends[0], input.at, input.left) == (ssize_t)input.left && close(stub) == 0);
     require(shutdown(ends[0], SHUT_WR) == 0); /* a guest that has closed its socket commits nothing */
     sql_host_serve(&host, ends[1]);
     require(close(ends[0]) == 0 && close(ends[1]) == 0);

@@ -4,7 +4,7 @@
  *
  *     kv_speed LEADER THREADS */
 #include <dgraft/kv.h>
-#include <kv_face.h>
+#include <kv_frontend.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>

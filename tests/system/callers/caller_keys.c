@@ -4,7 +4,7 @@
  *     caller_keys try FILE SERVER  checks that, of the requests that are not calls, the key allows the brief status only */
 #include <dgraft/sealing.h>
 #include <harness.h>
-#include <kv_face.h>
+#include <kv_frontend.h>
 #include <request_kinds.h>
 #include <string.h>
 

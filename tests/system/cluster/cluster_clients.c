@@ -9,7 +9,7 @@
  */
 #include "harness.h"
 
-#include <kv_face.h>
+#include <kv_frontend.h>
 
 #include <inttypes.h>
 #include <pthread.h>

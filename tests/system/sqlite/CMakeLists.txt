@@ -12,8 +12,8 @@ dgraft_add_test(threads/sqlite TIER ci COMMAND sqlite_threads)
 
 dgraft_test_helper(sqlite_signals LINKS harness sql_member)
 dgraft_add_test(sqlite/signals TIER ci LABELS unit COMMAND sqlite_signals)
-dgraft_test_helper(sqlite_card_sync LINKS harness sql_member temp_directory)
-dgraft_add_test(sqlite/card_sync TIER ci LABELS unit COMMAND sqlite_card_sync)
+dgraft_test_helper(sqlite_stub_sync LINKS harness sql_member temp_directory)
+dgraft_add_test(sqlite/stub_sync TIER ci LABELS unit COMMAND sqlite_stub_sync)
 dgraft_test_helper(sqlite_shim LINKS harness dgraft_sqlite SQLite::SQLite3 temp_directory)
 dgraft_add_test(sqlite/shim TIER ci LABELS unit COMMAND sqlite_shim)
 
@@ -37,7 +37,7 @@ if(NOT DGRAFT_SANITIZE)
 
     dgraft_sqlite_test(readme TIER quick LABELS unit NEEDS raftctl dgraft-sqlite dgraft_sqlite_preload)
     dgraft_sqlite_test(guide TIER ci LABELS unit NEEDS sqlite_programs)
-    foreach(name bank members outcomes waits disks tool scripts processes pager codes lost stale cards getting_in import
+    foreach(name bank members outcomes waits disks tool scripts processes pager codes lost stale stubs getting_in import
                  serve surroundings)
         dgraft_sqlite_test(${name} TIER ci KIND sqlite NEEDS sqlite_programs)
     endforeach()

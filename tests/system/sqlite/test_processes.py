@@ -104,11 +104,11 @@ class Processes(Case):
 
     def call_as_guest(self, path, flags):
         """Returns the codes for the hello, BEGIN_READ and BEGIN_WRITE, up to the first failure."""
-        card = os.open(path, flags)
+        stub = os.open(path, flags)
         with socket.socket(socket.AF_UNIX) as guest:
             guest.connect("m1.dgraft/socket")
-            socket.send_fds(guest, [struct.pack("III", 1, 0, 40000)], [card])
-            os.close(card)
+            socket.send_fds(guest, [struct.pack("III", 1, 0, 40000)], [stub])
+            os.close(stub)
             codes = [struct.unpack_from("q", guest.recv(4096))[0]]
             for kind, size in [(2, 100), (3, 0)] if codes == [0] else []:
                 guest.send(struct.pack("IIQ", kind, size, 0))

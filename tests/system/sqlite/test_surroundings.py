@@ -78,7 +78,7 @@ class Surroundings(Case):
     def test_a_plain_file_over_the_card_is_refused_and_its_data_can_be_restored(self):
         first, second = self.cluster()[:2]
         run("sqlite3", "backup", "PRAGMA page_size = 8192", "PRAGMA journal_mode = WAL", "CREATE TABLE u AS SELECT 7 x")
-        card = Path("m1").read_bytes()
+        stub = Path("m1").read_bytes()
         shutil.copy("backup", "m1")
         for name in "m1", "file:m1?vfs=unix", "file:m1?vfs=dgraft":
             preloaded = os.environ | {"LD_PRELOAD": str(PRELOAD)}
@@ -86,7 +86,7 @@ class Surroundings(Case):
         for attempt in "connect('m1')", "connect(':memory:').execute(\"ATTACH 'm1' AS m\")":
             with self.fails("SQLITE_CANTOPEN"):
                 first(attempt)
-        Path("m1").write_bytes(card)
+        Path("m1").write_bytes(stub)
         run("sqlite3", "m1", ".timeout 10000", ".restore backup", env=preloaded)
         self.assertEqual(second.sql("SELECT name FROM sqlite_master"), ["u"])
         self.assertEqual(second.sql("INSERT INTO u VALUES (8)", "SELECT x FROM u"), [7, 8])

@@ -5,7 +5,7 @@
 
 #include <dgraft/kv.h>
 #include <kv_command.h>
-#include <kv_face.h>
+#include <kv_frontend.h>
 #include <kv_service.h>
 
 #include <pthread.h>

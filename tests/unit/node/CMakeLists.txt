@@ -54,4 +54,4 @@ target_include_directories(guide_snippets PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
 target_link_libraries(guide_snippets PRIVATE dgraft::testing)
 dgraft_add_test(unit/guide_snippets TIER ci COMMAND $<TARGET_FILE:guide_snippets>)
 
-dgraft_long_tests(15 unit/compactor_history_random unit/assessor_disk_full unit/snapshotter_stream)
+dgraft_long_tests(15 unit/compactor_history_random unit/health_tracker_disk_full unit/snapshotter_stream)

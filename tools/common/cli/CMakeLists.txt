@@ -1,5 +1,5 @@
 # What raftd and raftctl share.
-add_library(dgraft_cli STATIC cli_amount.c cli_card.c cli_config.c cli_descriptors.c cli_escape.c cli_file.c
+add_library(dgraft_cli STATIC cli_amount.c cli_stub.c cli_config.c cli_descriptors.c cli_escape.c cli_file.c
     cli_heap.c cli_nearest.c cli_notify.c cli_number.c cli_parse.c cli_rfc3339.c cli_setting.c cli_standard.c cli_subcommand.c
     cli_text.c cli_value.c cli_when.c cli_wrap.c)
 dgraft_compile_options(dgraft_cli)

@@ -10,7 +10,7 @@
 
 int cli_notify(const char *name, const char *state, int flags)
 {
-    const struct timeval patience = {.tv_sec = 5}; /* the manager's queue may be full, and signals are blocked */
+    const struct timeval max_wait = {.tv_sec = 5}; /* the manager's queue may be full, and signals are blocked */
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     const size_t length = strlen(name);
     if (name[0] != '/' && name[0] != '@') {
@@ -29,7 +29,7 @@ int cli_notify(const char *name, const char *state, int flags)
         return errno;
     }
 
-    (void)setsockopt(sender, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
+    (void)setsockopt(sender, SOL_SOCKET, SO_SNDTIMEO, &max_wait, sizeof(max_wait));
     const ssize_t sent = sendto(sender, state, strlen(state), MSG_NOSIGNAL | flags, (const struct sockaddr *)&address,
                                 (socklen_t)(offsetof(struct sockaddr_un, sun_path) + length));
     const int error = sent < 0 ? errno : 0;

@@ -1,6 +1,6 @@
 #include "status_round.h"
 
-#include <cli_card.h>
+#include <cli_stub.h>
 
 void status_round_send(struct status_round *round, struct client_request request)
 {
@@ -44,6 +44,6 @@ json_t *status_parse(const struct client_request *ask, size_t flags)
     json_t *json = ask->outcome.state == CLIENT_DONE
                        ? json_loadb((const char *)ask->outcome.answer, ask->outcome.answer_bytes, flags, NULL)
                        : NULL;
-    cli_card_note_program(json_string_value(json_object_get(json, "program")));
+    cli_stub_note_program(json_string_value(json_object_get(json, "program")));
     return json;
 }

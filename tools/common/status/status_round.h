@@ -3,7 +3,7 @@
 #define STATUS_ROUND_H
 
 #include <jansson.h>
-#include <kv_face.h>
+#include <kv_frontend.h>
 
 /* The caller sets `client` and `asks`, and calls dgraft_client_turn while `waiting` is not 0. */
 struct status_round {

@@ -3,7 +3,7 @@
 
 #include "status_check.h"
 
-#include <cli_card.h>
+#include <cli_stub.h>
 #include <string.h>
 
 /* Entries that wait for less than this are no outage. */
@@ -35,7 +35,7 @@ static bool refuses_for_room(const struct status_row *row)
         return row->leader == row->node && status_flag(disk, "log_lacks_room");
     }
     return status_flag(disk, "majority_lacks_room") &&
-           strcmp(status_string(row->json, "program", ""), CLI_CARD_PROGRAM) == 0;
+           strcmp(status_string(row->json, "program", ""), CLI_STUB_PROGRAM) == 0;
 }
 
 /* Returns for how long a leader has committed nothing although entries wait. Older versions do not measure that. */

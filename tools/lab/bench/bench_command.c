@@ -348,12 +348,12 @@ static bool measure_transports(const struct bench_arguments *arguments, struct b
         struct bench_transport_row *row = &rows[i % count];
         const uint32_t round = i / count;
         progress(i, (uint32_t)arguments->rounds * count, "messages");
-        for (uint32_t nth = 0; nth < BENCH_DRESS_COUNT; nth++) {
-            const enum bench_dress dress = (enum bench_dress)((nth + round) % BENCH_DRESS_COUNT);
+        for (uint32_t nth = 0; nth < BENCH_LAYER_COUNT; nth++) {
+            const enum bench_layer layer = (enum bench_layer)((nth + round) % BENCH_LAYER_COUNT);
             if (stop != 0) {
                 return refused("stopped", "");
             }
-            if (!bench_transport_measure(row, dress, (uint64_t)(arguments->seconds * 1e9), &row->per_s[dress][round],
+            if (!bench_transport_measure(row, layer, (uint64_t)(arguments->seconds * 1e9), &row->per_s[layer][round],
                                          &why)) {
                 return refused("", why.text);
             }

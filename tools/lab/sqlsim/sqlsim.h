@@ -29,8 +29,8 @@
 #define SQLSIM_SEGMENT_BYTES (UINT64_C(8) << 20)
 #define SQLSIM_ENTRY_BYTES   128u /* that a real log needs for a command, besides its own */
 #define SQLSIM_NEVER         UINT64_MAX
-#define SQLSIM_CARD          "/app.db"
-#define SQLSIM_DATA          SQLSIM_CARD ".dgraft/data"
+#define SQLSIM_STUB          "/app.db"
+#define SQLSIM_DATA          SQLSIM_STUB ".dgraft/data"
 
 /* What a campaign counts, to show that it has tested something. */
 /* clang-format off */

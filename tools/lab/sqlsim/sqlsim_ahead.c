@@ -21,7 +21,7 @@ static uint32_t counter_of(const struct sqlsim_member *member, const char *name)
 {
     char path[SIM_DISK_PATH_BYTES];
     uint64_t size = 0;
-    (void)snprintf(path, sizeof path, SQLSIM_CARD ".dgraft/%s", name);
+    (void)snprintf(path, sizeof path, SQLSIM_STUB ".dgraft/%s", name);
     const uint8_t *bytes = dgraft_sim_disk_peek(member->disk, path, &size);
     return bytes != NULL && size >= SQL_HEADER_BYTES ? sql_header_counter(bytes) : 0;
 }

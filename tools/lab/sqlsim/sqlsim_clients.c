@@ -376,7 +376,7 @@ static bool open_connection(struct client *client)
 {
     static const char *const journals[] = {"DELETE", "DELETE", "TRUNCATE", "PERSIST", "MEMORY"};
     char uri[160];
-    (void)snprintf(uri, sizeof uri, "file:" SQLSIM_CARD "?vfs=dgraft&id=%u&members=%.*s&wait_ms=%u&local=%d",
+    (void)snprintf(uri, sizeof uri, "file:" SQLSIM_STUB "?vfs=dgraft&id=%u&members=%.*s&wait_ms=%u&local=%d",
                    world.process->member->id, 6 * (int)world.member_count - 1, "1=a:1,2=b:1,3=c:1", world.wait_ms,
                    client->local);
     client->has_failed_file = sqlsim_plain_failed = false;

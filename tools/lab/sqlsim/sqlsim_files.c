@@ -159,7 +159,7 @@ FAKE(int, open, const char *path, int flags, ...)
 FAKE(int, mkostemp, char *path, int flags)
 {
     if (own_disk()->change_count > INODES_MAX / 2) {
-        (void)DISK(sync_directory, SQLSIM_CARD ".dgraft");
+        (void)DISK(sync_directory, SQLSIM_STUB ".dgraft");
     }
     (void)snprintf(path + strlen(path) - 6, 7, "%06u", (unsigned)draw(0, 999999));
     return fake_open(path, flags | O_RDWR | O_CREAT | O_EXCL);

@@ -130,16 +130,16 @@ static int open_file(sqlite3_vfs *vfs, const char *name, sqlite3_file *base, int
                                                .xDeviceCharacteristics = get_characteristics};
     struct plain_file *file = (struct plain_file *)base;
     uint64_t size = 0;
-    const uint8_t *card = name != NULL ? dgraft_sim_disk_peek(world.process->member->disk, name, &size) : NULL;
+    const uint8_t *stub = name != NULL ? dgraft_sim_disk_peek(world.process->member->disk, name, &size) : NULL;
     (void)vfs;
 
     *file = (struct plain_file){.base = {&methods}};
     if ((flags & SQLITE_OPEN_SUPER_JOURNAL) != 0 && (flags & SQLITE_OPEN_CREATE) != 0) {
         (void)snprintf(last_super_journal, sizeof last_super_journal, "%s", name);
     }
-    if (card != NULL) {
+    if (stub != NULL) {
         resize_file(file, size);
-        memcpy(file->bytes, card, size);
+        memcpy(file->bytes, stub, size);
     }
     if (out_flags != NULL) {
         *out_flags = flags;

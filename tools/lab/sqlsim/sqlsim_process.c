@@ -191,7 +191,7 @@ STUB(world.process->member->claimed, bool, sql_claim_is_held, const char *direct
 STUB(, void, sql_stderr_print, const char *line)
 STUB(false, bool, sql_stderr_is_log, void)
 STUB(, void, sql_host_stop, struct sql_host *host)
-STUB(SQL_FAIL(why, SQL_MEMBER_GONE, "guests are not simulated"), int, sql_guest_open, const char *directory, int card,
+STUB(SQL_FAIL(why, SQL_MEMBER_GONE, "guests are not simulated"), int, sql_guest_open, const char *directory, int stub,
      struct sql_access access, struct sql_guest **guest, struct sql_why *why)
 STUB(SQL_MEMBER_GONE, int, sql_guest_call, struct sql_guest *guest, const struct sql_call *call, uint8_t *bytes,
      uint64_t *file_bytes, struct sql_why *why)

@@ -10,7 +10,7 @@
 #include <unistd.h>
 #include <xxhash.h>
 
-#define PATIENCE_NS (120 * NS_PER_S)
+#define MAX_WAIT_NS (120 * NS_PER_S)
 #define AHEAD_SEED  UINT64_C(0x6168656164)
 
 struct sqlsim_world world;
@@ -122,7 +122,7 @@ static bool has_applied_all(const struct sqlsim_member *member)
 /* Returns whether it has come to hold for all members. */
 static bool await_all(bool (*holds)(const struct sqlsim_member *), const char *what)
 {
-    const uint64_t end_ns = world.now_ns + PATIENCE_NS;
+    const uint64_t end_ns = world.now_ns + MAX_WAIT_NS;
     for (unsigned i = 0; i < world.member_count;) {
         if (holds(&world.members[i])) {
             i++;

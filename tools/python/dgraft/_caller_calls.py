@@ -22,7 +22,7 @@ from ._waiting import original
 
 Ending = tuple[int, Outcome, bytes]  # the library's end, result and reply
 
-EXIT_PATIENCE = 5  # seconds for each `done`: Ctrl-C may have left the number of a call that was refused
+EXIT_MAX_WAIT = 5  # seconds for each `done`: Ctrl-C may have left the number of a call that was refused
 
 _numbers = itertools.count(1)
 _under_way: dict[int, 'CallerCall'] = {}
@@ -107,7 +107,7 @@ def await_last_done() -> None:
     _exiting_thread = _thread_id()
 
     for number, call in _under_way.copy().items():
-        deadline = time.monotonic() + EXIT_PATIENCE
+        deadline = time.monotonic() + EXIT_MAX_WAIT
         while number in _under_way and call.process == os.getpid() and time.monotonic() < deadline:
             original(time, 'sleep')(BUSY_PAUSE)
 

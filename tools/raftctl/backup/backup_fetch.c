@@ -21,10 +21,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#define TURN_NS         (10 * NS_PER_MS)
-#define RETRY_NS        (250 * NS_PER_MS)
-#define PATIENCE_MAX_NS (5000 * NS_PER_MS)
-#define DRAW_EVERY_NS   (100 * NS_PER_MS)
+#define TURN_NS           (10 * NS_PER_MS)
+#define RETRY_NS          (250 * NS_PER_MS)
+#define MAX_WAIT_LIMIT_NS (5000 * NS_PER_MS)
+#define DRAW_EVERY_NS     (100 * NS_PER_MS)
 
 struct fetch {
     struct backup *backup;
@@ -32,7 +32,7 @@ struct fetch {
     unsigned count;
     struct source *writer;      /* of the file; NULL: none */
     dgraft_time_ns advanced_ns; /* when any source last made progress */
-    dgraft_time_ns patience_ns; /* with a source that makes none */
+    dgraft_time_ns max_wait_ns; /* with a source that makes none */
     bool last_resort;
     bool on_terminal;
     dgraft_time_ns drawn_ns; /* 0: no progress line is shown */
@@ -82,7 +82,7 @@ static void draw_progress(struct fetch *fetch, dgraft_time_ns now_ns)
 static bool is_working(const struct fetch *fetch, const struct source *source, dgraft_time_ns now_ns)
 {
     const dgraft_time_ns since_ns = dgraft_max(source->advanced_ns, source->begun_ns);
-    return source->stage != SOURCE_IDLE && now_ns < since_ns + fetch->patience_ns;
+    return source->stage != SOURCE_IDLE && now_ns < since_ns + fetch->max_wait_ns;
 }
 
 static bool is_shunned(const struct fetch *fetch, const struct source *source)
@@ -136,7 +136,7 @@ static bool offer_file(struct fetch *fetch, struct source *ready, dgraft_time_ns
     }
     if (fetch->writer != NULL) { /* the link may be the cause, and then each change only loses what has arrived */
         source_fail(fetch->writer, "it has stalled");
-        fetch->patience_ns = dgraft_min(2 * fetch->patience_ns, most_ns);
+        fetch->max_wait_ns = dgraft_min(2 * fetch->max_wait_ns, most_ns);
     }
 
     fetch->writer = ready;
@@ -317,7 +317,7 @@ bool backup_fetch(struct backup *backup)
     static struct fetch fetch;
     fetch = (struct fetch){.backup = backup};
     fetch.advanced_ns = dgraft_client_clock();
-    fetch.patience_ns = dgraft_min(backup->timeout_ns / 4, PATIENCE_MAX_NS);
+    fetch.max_wait_ns = dgraft_min(backup->timeout_ns / 4, MAX_WAIT_LIMIT_NS);
     fetch.on_terminal = isatty(STDERR_FILENO) != 0;
     const bool fetched = run(&fetch);
     end_sources(&fetch);

@@ -8,10 +8,10 @@
 #include "commands.h"
 #include "json_output.h"
 
-#include <cli_card.h>
 #include <cli_escape.h>
 #include <cli_file.h>
 #include <cli_parse.h>
+#include <cli_stub.h>
 #include <dgraft/sealing.h>
 #include <draft_file.h>
 #include <errno.h>
@@ -59,7 +59,7 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         }
         if (argument[0] == '\0') {
             argp_error(state, "the file's name is empty: name a file, or give - for standard output");
-        } else if (cli_card_is_at(argument)) {
+        } else if (cli_stub_is_at(argument)) {
             argp_error(state, "that is the card of a database: give it to --servers, and name another file");
         }
         arguments->streams = strcmp(argument, "-") == 0;

@@ -3,8 +3,8 @@
 
 #include "local_instance.h"
 
-#include <cli_card.h>
 #include <cli_escape.h>
+#include <cli_stub.h>
 #include <cli_value.h>
 #include <dgraft/sealing.h>
 #include <stdio.h>
@@ -53,25 +53,25 @@ const char *client_raftd_key(const char *key_file, char *text, size_t text_bytes
 /* The key in the environment may be another cluster's, so the card's comes first. */
 const char *client_servers(const char *given, const char **key_file)
 {
-    static struct cli_card card;
-    static char servers[sizeof TCP_SERVERS_SCHEME + sizeof card.members];
+    static struct cli_stub stub;
+    static char servers[sizeof TCP_SERVERS_SCHEME + sizeof stub.members];
     const char *path = dgraft_after_scheme(given, TCP_SERVERS_SCHEME);
-    if (!cli_card_read(path, &card)) {
+    if (!cli_stub_read(path, &stub)) {
         *key_file = client_key_file(*key_file);
         return given;
     }
 
-    cli_card_use_words();
-    if (*key_file == NULL && card.key_file[0] != '\0') {
-        *key_file = card.key_file;
+    cli_stub_use_words();
+    if (*key_file == NULL && stub.key_file[0] != '\0') {
+        *key_file = stub.key_file;
     }
 
-    for (char *suffix; (suffix = strstr(card.members, "/learner")) != NULL;) {
+    for (char *suffix; (suffix = strstr(stub.members, "/learner")) != NULL;) {
         memmove(suffix, suffix + strlen("/learner"), strlen(suffix) - strlen("/learner") + 1);
     }
 
-    (void)snprintf(servers, sizeof servers, "%s%s", path != given ? TCP_SERVERS_SCHEME : "", card.members);
-    return card.members[0] != '\0' ? servers : NULL;
+    (void)snprintf(servers, sizeof servers, "%s%s", path != given ? TCP_SERVERS_SCHEME : "", stub.members);
+    return stub.members[0] != '\0' ? servers : NULL;
 }
 
 /* An empty list is a script's mistake, and must not lead to whatever cluster is at hand. */

@@ -3,7 +3,7 @@
 #define RAFTCTL_CLIENT_OPTIONS_H
 
 #include <argp.h>
-#include <kv_face.h>
+#include <kv_frontend.h>
 
 #define EXIT_MISUSE 2
 

@@ -2,8 +2,8 @@
 
 #include "json_output.h"
 
-#include <cli_card.h>
 #include <cli_escape.h>
+#include <cli_stub.h>
 #include <input_files.h>
 #include <kv_owner.h>
 #include <kv_snapshot.h>
@@ -22,15 +22,15 @@ static void note_name(void *is_replica, const char *path, const struct dgraft_st
 void finding_note_foreign(const char *path)
 {
     char state[PATH_MAX];
-    uint8_t magic[sizeof CLI_CARD_STATE_MAGIC - 1];
+    uint8_t magic[sizeof CLI_STUB_STATE_MAGIC - 1];
     bool is_replica = false;
     struct dgraft_inspect_summary summary;
 
     dgraft_advise_functions();
     (void)snprintf(state, sizeof state, "%s/state", path);
     if (kv_state_head_read(input_fs(), path, magic, sizeof magic) &&
-        memcmp(magic, CLI_CARD_STATE_MAGIC, sizeof magic) == 0) {
-        cli_card_use_words();
+        memcmp(magic, CLI_STUB_STATE_MAGIC, sizeof magic) == 0) {
+        cli_stub_use_words();
     } else if (dgraft_inspect(input_fs(), state,
                               &(struct dgraft_inspect_visitor){.context = &is_replica, .state_slot = note_name},
                               &summary, NULL) == DGRAFT_OK &&

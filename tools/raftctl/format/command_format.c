@@ -3,8 +3,8 @@
 #include "commands.h"
 #include "format_from.h"
 #include "format_hint.h"
+#include "format_opaque.h"
 #include "format_options.h"
-#include "format_other.h"
 #include "point_options.h"
 #include "point_report.h"
 
@@ -91,7 +91,7 @@ static enum dgraft_status format_initial_member(struct format_arguments *argumen
     if (arguments->accept_loss) {
         input_rebuild_headers(arguments->from.path);
     }
-    return arguments->other_program ? format_other(&what, why) : format_from(&what, why);
+    return arguments->other_program ? format_opaque(&what, why) : format_from(&what, why);
 }
 
 const struct argp command_format_argp = {options,

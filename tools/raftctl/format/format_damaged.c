@@ -142,7 +142,7 @@ static enum dgraft_status load_directory(const char *directory, const char *inta
                                      .add = snapshot->intact > 0 ? add_snapshot : NULL,
                                      .partial = snapshot->intact < snapshot->keys,
                                      .context = saving};
-    const enum dgraft_status status = format_rest(fs, directory, &machine, &base, applied, &out->missing, &out->why);
+    const enum dgraft_status status = format_salvage(fs, directory, &machine, &base, applied, &out->missing, &out->why);
     return status != DGRAFT_OK || applied->index != 0
                ? status
                : dgraft_why_set(&out->why, DGRAFT_STATUS_DAMAGED,

@@ -2,7 +2,7 @@
 #ifndef RAFTCTL_FORMAT_DAMAGED_H
 #define RAFTCTL_FORMAT_DAMAGED_H
 
-#include "format_rest.h"
+#include "format_salvage.h"
 
 #include <kv_store.h>
 

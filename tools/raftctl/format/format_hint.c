@@ -3,8 +3,8 @@
 
 #include "client_options.h"
 
-#include <cli_card.h>
 #include <cli_escape.h>
+#include <cli_stub.h>
 #include <inttypes.h>
 #include <local_instance.h>
 #include <remedies.h>
@@ -82,7 +82,7 @@ void format_print_hint(const struct format_arguments *arguments, const struct fo
     }
     if (dgraft_words()->restore != NULL) {
         (void)printf("this is only a part of an SQLite member, and cannot be opened by itself. Make a whole one with "
-                     "`" CLI_CARD_PROGRAM " %s`\n",
+                     "`" CLI_STUB_PROGRAM " %s`\n",
                      arguments->join != NULL ? "serve" : "restore");
         return;
     }

@@ -4,9 +4,9 @@
 #include "input_store.h"
 #include "input_unpack.h"
 
-#include <cli_card.h>
 #include <cli_escape.h>
 #include <cli_number.h>
+#include <cli_stub.h>
 #include <dgraft/program.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -304,8 +304,8 @@ static bool open_path(const char *path, struct input *input)
 bool input_open(const char *path, struct input *input)
 {
     char replica[PATH_MAX];
-    if (cli_card_find_replica(path, replica)) {
-        cli_card_use_words();
+    if (cli_stub_find_replica(path, replica)) {
+        cli_stub_use_words();
         *input = (struct input){.count = 0};
         return list_path(input, replica, strlen(replica));
     }
@@ -315,7 +315,7 @@ bool input_open(const char *path, struct input *input)
         struct dgraft_program program;
         struct dgraft_why unread;
         if (dgraft_program_read(input_fs(), input->paths[i], &program, &unread) == DGRAFT_OK) {
-            cli_card_note_program(program.name);
+            cli_stub_note_program(program.name);
         }
     }
     return opened;

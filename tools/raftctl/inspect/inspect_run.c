@@ -3,7 +3,7 @@
 #include "inspect_other.h"
 #include "inspect_view.h"
 
-#include <cli_card.h>
+#include <cli_stub.h>
 #include <dgraft/program.h>
 #include <finding_report.h>
 #include <kv_owner.h>
@@ -156,5 +156,5 @@ void inspect_run(struct dgraft_fs *fs, const char *path, const struct verdict_vi
     result->interruption = find_interruption(fs, path, result, &before);
     result->other = result->status == DGRAFT_STATUS_DAMAGED ? inspect_other(fs, path) : NULL;
     result->has_database =
-        dgraft_program_read(fs, path, &program, NULL) == DGRAFT_OK && strcmp(program.name, CLI_CARD_PROGRAM) == 0;
+        dgraft_program_read(fs, path, &program, NULL) == DGRAFT_OK && strcmp(program.name, CLI_STUB_PROGRAM) == 0;
 }

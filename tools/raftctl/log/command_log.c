@@ -3,10 +3,10 @@
 #include "log_show.h"
 
 #include <argp.h>
-#include <cli_card.h>
 #include <cli_escape.h>
 #include <cli_number.h>
 #include <cli_parse.h>
+#include <cli_stub.h>
 #include <cli_value.h>
 #include <cli_when.h>
 #include <dgraft/history.h>
@@ -180,7 +180,7 @@ static void check(const struct arguments *arguments, const struct argp_state *st
         argp_error(state, "which directory or file?");
     } else if (show->mode == LOG_MODE_FOLLOW && (arguments->path_count != 1 || strcmp(arguments->paths[0], "-") == 0 ||
                                                  (stat(arguments->paths[0], &file) == 0 && !S_ISDIR(file.st_mode) &&
-                                                  !cli_card_find_replica(arguments->paths[0], replica)))) {
+                                                  !cli_stub_find_replica(arguments->paths[0], replica)))) {
         argp_error(state, "--follow wants one directory");
     }
     if (show->mode != LOG_MODE_FOLLOW && show->duration_ns != 0) {

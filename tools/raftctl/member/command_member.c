@@ -24,7 +24,7 @@ struct arguments {
     bool learner;
     bool no_wait;
     bool force;
-    struct member_patience patience; /* how long a node that becomes a voter may stand still */
+    struct member_max_wait max_wait; /* how long a node that becomes a voter may stand still */
 };
 
 #define TIMEOUT_SECONDS 10.0
@@ -174,7 +174,7 @@ static int change(const char *program, struct client_engine *client, const struc
 
     /* Wait even if the change was in force already: the node may still be catching up. */
     if (votes && !arguments->no_wait) {
-        return member_report_wait(program, client, node, arguments->patience);
+        return member_report_wait(program, client, node, arguments->max_wait);
     }
     if (already) {
         return EXIT_SUCCESS;
@@ -236,12 +236,12 @@ const struct argp command_member_argp = {
 
 int command_member(int argc, char **argv)
 {
-    struct arguments arguments = {.patience = {.idle_ns = IDLE_NS, .busy_ns = BUSY_NS}};
+    struct arguments arguments = {.max_wait = {.idle_ns = IDLE_NS, .busy_ns = BUSY_NS}};
     int exit_code = EXIT_SUCCESS;
     cli_subcommand_parse(&command_member_argp, member_subcommands, argc, argv, &arguments);
     if (arguments.client.timeout_seconds > 0) {
-        arguments.patience.idle_ns = (dgraft_time_ns)(arguments.client.timeout_seconds * 1e9);
-        arguments.patience.busy_ns = arguments.patience.idle_ns;
+        arguments.max_wait.idle_ns = (dgraft_time_ns)(arguments.client.timeout_seconds * 1e9);
+        arguments.max_wait.busy_ns = arguments.max_wait.idle_ns;
     } else {
         arguments.client.timeout_seconds = TIMEOUT_SECONDS; /* it was not given */
     }

@@ -3,8 +3,8 @@
 
 #include "client_options.h"
 
-#include <cli_card.h>
 #include <cli_escape.h>
+#include <cli_stub.h>
 #include <dgraft/node.h>
 #include <dgraft/record.h>
 #include <inttypes.h>
@@ -23,7 +23,7 @@ static bool is_ipc(const char *address)
 static const char *join_advice(const struct member_view *cluster)
 {
     if (dgraft_words()->replace != NULL) {
-        return "; keep its files, and make a new member with `" CLI_CARD_PROGRAM " serve`";
+        return "; keep its files, and make a new member with `" CLI_STUB_PROGRAM " serve`";
     }
     if (member_view_is_replica(cluster)) {
         return "; keep its directory, and start it with a new one, and with the present members and itself in "
@@ -46,7 +46,7 @@ static void warn_silent(const char *program, struct client_engine *client, const
     if (dgraft_words()->replace != NULL) {
         (void)fprintf(
             stderr,
-            "%s: no node answers at %s; start it there with `" CLI_CARD_PROGRAM " serve CARD --id %" PRIu64
+            "%s: no node answers at %s; start it there with `" CLI_STUB_PROGRAM " serve CARD --id %" PRIu64
             " --members LIST --key KEY`, whose list has the present members and this one, and no others" FIREWALL_TEXT
             "\n",
             program, shown, change->node);

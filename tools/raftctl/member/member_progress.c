@@ -122,11 +122,11 @@ void member_progress_note(struct member_progress *progress, const json_t *leader
     }
 }
 
-dgraft_time_ns member_progress_overdue(const struct member_progress *progress, struct member_patience patience,
+dgraft_time_ns member_progress_overdue(const struct member_progress *progress, struct member_max_wait max_wait,
                                        dgraft_time_ns now_ns)
 {
-    if (now_ns - progress->progress_ns >= patience.busy_ns) {
-        return patience.busy_ns;
+    if (now_ns - progress->progress_ns >= max_wait.busy_ns) {
+        return max_wait.busy_ns;
     }
-    return now_ns - progress->worked_ns >= patience.idle_ns ? patience.idle_ns : 0;
+    return now_ns - progress->worked_ns >= max_wait.idle_ns ? max_wait.idle_ns : 0;
 }

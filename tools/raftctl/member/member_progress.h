@@ -7,7 +7,7 @@
 
 #include <status_json.h>
 
-struct member_patience {
+struct member_max_wait {
     dgraft_time_ns idle_ns; /* without progress, and without any sign of work */
     dgraft_time_ns busy_ns; /* without progress, during work that may be slow or may hang; at least idle_ns */
 };
@@ -48,7 +48,7 @@ void member_progress_note(struct member_progress *progress, const json_t *leader
                           dgraft_time_ns now_ns);
 
 /* Returns the limit that has run out; 0: go on waiting. */
-dgraft_time_ns member_progress_overdue(const struct member_progress *progress, struct member_patience patience,
+dgraft_time_ns member_progress_overdue(const struct member_progress *progress, struct member_max_wait max_wait,
                                        dgraft_time_ns now_ns);
 
 #endif

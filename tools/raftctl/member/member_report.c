@@ -98,7 +98,7 @@ int member_report_list(const char *program, struct client_engine *client, enum m
 struct wait {
     const char *program;
     struct client_engine *client;
-    struct member_patience patience;
+    struct member_max_wait max_wait;
     struct member_progress progress;
     bool has_address; /* the client was given the address of the node */
     dgraft_time_ns said_ns;
@@ -189,7 +189,7 @@ static bool watch_progress(struct wait *wait, const json_t *leader)
     member_progress_note(&wait->progress, leader, own, now_ns);
     print_progress(wait, status_number(leader, "last"), now_ns);
 
-    const dgraft_time_ns waited_ns = member_progress_overdue(&wait->progress, wait->patience, now_ns);
+    const dgraft_time_ns waited_ns = member_progress_overdue(&wait->progress, wait->max_wait, now_ns);
     if (waited_ns != 0) {
         print_standstill(wait, wait->progress.activity == MEMBER_LEADER_BUSY ? leader : own, waited_ns);
     }
@@ -198,12 +198,12 @@ static bool watch_progress(struct wait *wait, const json_t *leader)
 }
 
 int member_report_wait(const char *program, struct client_engine *client, uint64_t node,
-                       struct member_patience patience)
+                       struct member_max_wait max_wait)
 {
-    struct wait wait = {.program = program, .client = client, .patience = patience, .progress.node = node};
+    struct wait wait = {.program = program, .client = client, .max_wait = max_wait, .progress.node = node};
     const struct timespec pause = {.tv_nsec = (long)POLL_EVERY_NS};
     for (;;) {
-        json_t *leader = member_view_leader_json(client, dgraft_client_clock() + patience.idle_ns);
+        json_t *leader = member_view_leader_json(client, dgraft_client_clock() + max_wait.idle_ns);
         if (leader == NULL) {
             return member_view_no_leader(program, client);
         }

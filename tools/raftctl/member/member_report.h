@@ -14,6 +14,6 @@ int member_report_list(const char *program, struct client_engine *client, enum m
 /* Waits until a node is a voter, and prints its progress to stderr. Gives up when the patience runs out.
  * Returns the exit code. */
 int member_report_wait(const char *program, struct client_engine *client, uint64_t node,
-                       struct member_patience patience);
+                       struct member_max_wait max_wait);
 
 #endif

@@ -4,7 +4,7 @@
 #include "min_max.h"
 
 #include <errno.h>
-#include <kv_face.h>
+#include <kv_frontend.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>

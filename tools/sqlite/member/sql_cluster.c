@@ -4,9 +4,9 @@
 #include "cli_escape.h"
 #include "min_max.h"
 #include "sql_ahead.h"
-#include "sql_beside.h"
 #include "sql_outcome.h"
 #include "sql_process.h"
+#include "sql_sibling.h"
 
 #include <inttypes.h>
 #include <poll.h>
@@ -206,7 +206,7 @@ static int await_rebuild(struct sql_cluster *cluster, unsigned wait_ms, struct s
     /* A replay that stops early may leave the file whole at an older version. */
     const bool is_confirmed =
         code == SQLITE_FULL &&
-        sql_beside_counter(cluster->machine.directory, SQL_DATA_NAME).value >= cluster->first_counter &&
+        sql_sibling_counter(cluster->machine.directory, SQL_DATA_NAME).value >= cluster->first_counter &&
         sql_machine_confirm_by_reading(&cluster->machine);
     return is_confirmed ? SQLITE_OK : code;
 }

@@ -90,7 +90,7 @@ static int receive_answer(struct sql_guest *guest, const struct sql_call *call, 
     return (int)answer.code;
 }
 
-int sql_guest_open(const char *directory, int card, struct sql_access access, struct sql_guest **guest,
+int sql_guest_open(const char *directory, int stub, struct sql_access access, struct sql_guest **guest,
                    struct sql_why *why)
 {
     struct sql_guest *made = malloc(sizeof *made);
@@ -110,7 +110,7 @@ int sql_guest_open(const char *directory, int card, struct sql_access access, st
     made->wait_ns = access.wait_ms * NS_PER_MS;
     sql_socket_limit(made->socket, access.wait_ms);
     if (!sql_socket_send_hello(made->socket, (struct sql_hello){SQL_SOCKET_FORMAT, access.local, access.wait_ms},
-                               card)) {
+                               stub)) {
         (void)shutdown(made->socket, SHUT_RDWR); /* a refusal may have come already */
     }
 

@@ -7,7 +7,7 @@
 struct sql_guest;
 
 /* `card` is a descriptor of the card. `directory` is retained. */
-int sql_guest_open(const char *directory, int card, struct sql_access access, struct sql_guest **guest,
+int sql_guest_open(const char *directory, int stub, struct sql_access access, struct sql_guest **guest,
                    struct sql_why *why);
 
 /* As sql_connection_call. A failure of WRITE is returned by a later call. */

@@ -79,12 +79,12 @@ static bool admit_guest(const struct sql_host *host, int socket, struct sql_acce
 
     sql_socket_limit(socket, 0);
     const int mode = fcntl(file, F_GETFL) & (O_ACCMODE | O_PATH);
-    const bool is_card = sql_is_file_at(file, host->queue->cluster->path);
+    const bool is_stub = sql_is_file_at(file, host->queue->cluster->path);
     (void)close(file);
     if (hello.format != SQL_SOCKET_FORMAT) {
         return refuse_guest(socket, "the member's process has another version of dgraft: restart it");
     }
-    if (!is_card || (mode != O_RDONLY && mode != O_RDWR)) {
+    if (!is_stub || (mode != O_RDONLY && mode != O_RDWR)) {
         return refuse_guest(socket, "the member knows another file as its card; if that was moved, restart the member");
     }
 

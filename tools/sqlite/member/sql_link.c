@@ -32,11 +32,11 @@ static void drop_member(struct sql_link *link)
     link->generation = sql_process_generation();
 }
 
-static int open_card(struct sql_link *link)
+static int open_stub(struct sql_link *link)
 {
-    const int card = link->access.may_write ? sql_above_stdio(open(link->path, O_RDWR | O_CLOEXEC)) : -1;
-    if (link->access.may_write && (card >= 0 || (errno != EACCES && errno != EPERM && errno != EROFS))) {
-        return card;
+    const int stub = link->access.may_write ? sql_above_stdio(open(link->path, O_RDWR | O_CLOEXEC)) : -1;
+    if (link->access.may_write && (stub >= 0 || (errno != EACCES && errno != EPERM && errno != EROFS))) {
+        return stub;
     }
     link->access.may_write = false;
     return open(link->path, O_RDONLY | O_CLOEXEC);
@@ -65,7 +65,7 @@ static int try_start(const struct sql_start *start, struct sql_queue **queue, st
 }
 
 /* Returns SQLITE_BUSY while another process starts, and SQL_MEMBER_GONE if this one cannot. */
-static int try_member(struct sql_link *link, const struct sql_start *start, int card, struct search *search)
+static int try_member(struct sql_link *link, const struct sql_start *start, int stub, struct search *search)
 {
     struct sql_queue *queue = NULL;
     struct sql_why as_guest;
@@ -81,7 +81,7 @@ static int try_member(struct sql_link *link, const struct sql_start *start, int 
         return SQL_FAIL(&link->why, found, "%s", search->as_member.text);
     }
 
-    const int code = sql_guest_open(link->directory, card, link->access, &link->guest, &as_guest);
+    const int code = sql_guest_open(link->directory, stub, link->access, &link->guest, &as_guest);
     if (code == SQL_MEMBER_GONE) {
         return SQL_FAIL(&link->why, found == SQLITE_BUSY ? found : code, "%s; %s", as_guest.text,
                         search->as_member.text);
@@ -93,8 +93,8 @@ static int try_member(struct sql_link *link, const struct sql_start *start, int 
  * both. */
 static int find_member(struct sql_link *link, const struct sql_start *start, uint64_t end_ns, uint64_t start_end_ns)
 {
-    const int card = open_card(link);
-    if (card < 0) {
+    const int stub = open_stub(link);
+    if (stub < 0) {
         return SQL_FAIL(&link->why, SQLITE_CANTOPEN, "cannot open it: %s", strerror(errno));
     }
 
@@ -103,7 +103,7 @@ static int find_member(struct sql_link *link, const struct sql_start *start, uin
     uint64_t renewed_ns = 0;
     struct search search = {.may_start = !link->guest_only,
                             .as_member = {"start a program that opens the database, or `dgraft-sqlite serve`"}};
-    for (uint64_t waited_ns = sql_now_ns(); (code = try_member(link, start, card, &search)) != SQLITE_OK;) {
+    for (uint64_t waited_ns = sql_now_ns(); (code = try_member(link, start, stub, &search)) != SQLITE_OK;) {
         const bool waits = code == SQLITE_BUSY || code == SQL_MEMBER_GONE;
         const uint64_t before = progress;
         progress = sql_startup_progress(link->directory);
@@ -120,17 +120,17 @@ static int find_member(struct sql_link *link, const struct sql_start *start, uin
         sql_pause_ms(waits ? 5 : 50);
     }
 
-    (void)close(card);
+    (void)close(stub);
     return code == SQLITE_OK ? code : SQLITE_CANTOPEN;
 }
 
 /* If the member has started with the corrections, the card has them by now. */
-static int check_corrections(struct sql_link *link, const struct sql_card *corrections)
+static int check_corrections(struct sql_link *link, const struct sql_stub *corrections)
 {
-    struct sql_card card = {{NULL}};
-    int code = sql_card_read(link->path, &card, &link->why) ? SQLITE_OK : SQLITE_CANTOPEN;
+    struct sql_stub stub = {{NULL}};
+    int code = sql_stub_read(link->path, &stub, &link->why) ? SQLITE_OK : SQLITE_CANTOPEN;
     for (enum sql_setting setting = 0; code == SQLITE_OK && setting < SQL_SETTING_STARTED; setting++) {
-        if (setting == SQL_SETTING_WAIT || !sql_card_differs(&card, corrections, setting)) {
+        if (setting == SQL_SETTING_WAIT || !sql_stub_differs(&stub, corrections, setting)) {
             continue;
         }
         sql_explain(&link->why, "the new `%s` is ignored, because the member is running: end all its processes first",
@@ -138,24 +138,24 @@ static int check_corrections(struct sql_link *link, const struct sql_card *corre
         sql_log(SQLITE_WARNING, link->path, link->why.text);
     }
 
-    sql_card_clear(&card);
+    sql_stub_clear(&stub);
     return code;
 }
 
 int sql_link_open(struct sql_link *link, const struct sql_start *start)
 {
-    const struct sql_card *given = start->corrections;
-    struct sql_card card = {{NULL}};
+    const struct sql_stub *given = start->corrections;
+    struct sql_stub stub = {{NULL}};
     char directory[PATH_MAX];
-    const bool valid = sql_card_read(link->path, &card, &link->why);
-    const unsigned id = sql_card_number(&card, SQL_SETTING_ID);
-    const bool other_id = sql_card_differs(&card, given, SQL_SETTING_ID);
+    const bool valid = sql_stub_read(link->path, &stub, &link->why);
+    const unsigned id = sql_stub_number(&stub, SQL_SETTING_ID);
+    const bool other_id = sql_stub_differs(&stub, given, SQL_SETTING_ID);
 
-    link->access.wait_ms = sql_card_number(given->values[SQL_SETTING_WAIT] != NULL ? given : &card, SQL_SETTING_WAIT);
-    const bool has_started = sql_card_text(&card, SQL_SETTING_STARTED) != NULL;
-    const uint64_t start_ns = has_started ? 0 : sql_card_number(&card, SQL_SETTING_FIRST_START) * NS_PER_MS;
+    link->access.wait_ms = sql_stub_number(given->values[SQL_SETTING_WAIT] != NULL ? given : &stub, SQL_SETTING_WAIT);
+    const bool has_started = sql_stub_text(&stub, SQL_SETTING_STARTED) != NULL;
+    const uint64_t start_ns = has_started ? 0 : sql_stub_number(&stub, SQL_SETTING_FIRST_START) * NS_PER_MS;
     const uint64_t end_ns = sql_now_ns() + link->access.wait_ms * NS_PER_MS;
-    sql_card_clear(&card);
+    sql_stub_clear(&stub);
     link->generation = sql_process_generation();
     link->log = -1;
     if (!valid) {
@@ -184,7 +184,7 @@ int sql_link_open(struct sql_link *link, const struct sql_start *start)
 /* A restored database can have the same counters as the old one, and SQLite would then trust its cache. */
 static bool find_same_member(struct sql_link *link, uint64_t end_ns)
 {
-    static const struct sql_card no_corrections;
+    static const struct sql_stub no_corrections;
     const struct sql_start start = {.path = link->path, .corrections = &no_corrections};
     char path[PATH_MAX];
     if (sql_now_ns() >= end_ns || find_member(link, &start, end_ns, end_ns) != SQLITE_OK) {

@@ -6,9 +6,9 @@
 #include "only_voter.h"
 #include "replica_open.h"
 #include "sql_ahead.h"
-#include "sql_beside.h"
 #include "sql_claim.h"
 #include "sql_process.h"
+#include "sql_sibling.h"
 #include "sql_startup.h"
 
 #include <dgraft/sealing.h>
@@ -234,21 +234,21 @@ static void log_line(void *cluster, const char *line)
     sql_log(SQLITE_NOTICE, ((const struct sql_cluster *)cluster)->path, line);
 }
 
-static void warn_of_risks(const struct sql_member *member, const struct sql_card *card)
+static void warn_of_risks(const struct sql_member *member, const struct sql_stub *stub)
 {
     struct dgraft_replica_status status;
     dgraft_replica_get_status(member->cluster.replica, &status);
-    sql_card_warn(card, member->path);
-    if (!sql_beside_check_journals(member->path, &(struct sql_why){""})) {
+    sql_stub_warn(stub, member->path);
+    if (!sql_sibling_check_journals(member->path, &(struct sql_why){""})) {
         sql_log(SQLITE_WARNING, member->path,
                 "a plain database has left a `-wal` or `-journal` file beside the card, whose commits are not "
                 "replicated: move it away, or SQLite without the extension may play it into the card");
     }
-    if (status.members == 1 && status.member[0].id == status.id && sql_card_member_count(card) > 1) {
+    if (status.members == 1 && status.member[0].id == status.id && sql_stub_member_count(stub) > 1) {
         sql_log(SQLITE_WARNING, member->path,
                 "the other listed members have not joined, so commits are on one disk only");
     }
-    if (sql_card_text(card, SQL_SETTING_MEMBERS) != NULL && sql_card_text(card, SQL_SETTING_KEY) == NULL) {
+    if (sql_stub_text(stub, SQL_SETTING_MEMBERS) != NULL && sql_stub_text(stub, SQL_SETTING_KEY) == NULL) {
         sql_log(SQLITE_WARNING, member->path,
                 "there is no key, so anybody who reaches this member's port can read and change the database: give all "
                 "members one (`raftctl key new FILE`, and the setting `key` or --key)");
@@ -296,10 +296,10 @@ static bool has_log(const char *directory)
 
 /* `card` already includes the URI's settings, so a card that was copied for a member with another id counts as new. A
  * card that was written again no longer says that its member has run, but the data beside it does. */
-static bool has_run(const struct sql_card *card, const char *directory)
+static bool has_run(const struct sql_stub *stub, const char *directory)
 {
-    return sql_card_text(card, SQL_SETTING_STARTED) != NULL
-               ? sql_card_number(card, SQL_SETTING_STARTED) == sql_card_number(card, SQL_SETTING_ID)
+    return sql_stub_text(stub, SQL_SETTING_STARTED) != NULL
+               ? sql_stub_number(stub, SQL_SETTING_STARTED) == sql_stub_number(stub, SQL_SETTING_ID)
                : has_database(directory) || has_bytes(directory, SQL_LOST_DATA_NAME);
 }
 
@@ -330,7 +330,7 @@ static bool open_machine(struct sql_member *member, bool is_new, struct sql_why 
 {
     struct sql_cluster *cluster = &member->cluster;
     struct protection protection = {member, .has_log = !is_new};
-    const struct sql_counter counter = sql_beside_counter(member->directory, SQL_DATA_NAME);
+    const struct sql_counter counter = sql_sibling_counter(member->directory, SQL_DATA_NAME);
 
     cluster->first_counter = counter.is_damaged ? 0 : counter.value;
     const int error = sql_machine_open(&cluster->machine, member->directory, protect_files, &protection);
@@ -369,7 +369,7 @@ static void open_replica(struct sql_member *member, struct dgraft_replica_option
         cluster->replica = dgraft_open_replica(&options, &extras, &cause);
     } while (cluster->replica == NULL && past == REPLICA_PAST_BEGAN_EMPTY &&
              (cause.code == DGRAFT_STATUS_FULL || sql_machine_is_full(machine)) &&
-             sql_room_lend_to_start(&machine->room, attempt++));
+             sql_reserve_lend_to_start(&machine->reserve, attempt++));
     if (cluster->replica == NULL) {
         sql_explain(why, "%s", cause.text);
         member->lacks_address = cause.code == DGRAFT_STATUS_ADDRESS || cause.code == DGRAFT_STATUS_ADDRESS_IN_USE ||
@@ -377,7 +377,7 @@ static void open_replica(struct sql_member *member, struct dgraft_replica_option
     }
 }
 
-static bool open_cluster(struct sql_member *member, const struct sql_start *start, const struct sql_card *card,
+static bool open_cluster(struct sql_member *member, const struct sql_start *start, const struct sql_stub *stub,
                          struct sql_why *why)
 {
     struct sql_cluster *cluster = &member->cluster;
@@ -385,25 +385,25 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
     struct dgraft_replica_options options = sql_machine_options(&cluster->machine);
 
     options.directory = sql_directory_path(member->directory, SQL_REPLICA_NAME, directory);
-    options.id = cluster->id = sql_card_number(card, SQL_SETTING_ID);
-    options.members = sql_card_text(card, SQL_SETTING_MEMBERS);
-    options.listen = sql_card_text(card, SQL_SETTING_LISTEN);
-    options.key_file = sql_card_text(card, SQL_SETTING_KEY);
-    options.leaders = sql_card_text(card, SQL_SETTING_LEADERS);
-    options.keep_log_seconds = sql_card_number(card, SQL_SETTING_KEEP_LOG);
-    options.election_timeout_ms = sql_card_number(card, SQL_SETTING_ELECTION_TIMEOUT);
-    options.first_start_ms = sql_card_number(card, SQL_SETTING_FIRST_START);
-    options.save_after_mib = sql_card_number(card, SQL_SETTING_SAVE_AFTER);
-    options.no_early_election = sql_card_number(card, SQL_SETTING_NO_EARLY_ELECTION) != 0;
+    options.id = cluster->id = sql_stub_number(stub, SQL_SETTING_ID);
+    options.members = sql_stub_text(stub, SQL_SETTING_MEMBERS);
+    options.listen = sql_stub_text(stub, SQL_SETTING_LISTEN);
+    options.key_file = sql_stub_text(stub, SQL_SETTING_KEY);
+    options.leaders = sql_stub_text(stub, SQL_SETTING_LEADERS);
+    options.keep_log_seconds = sql_stub_number(stub, SQL_SETTING_KEEP_LOG);
+    options.election_timeout_ms = sql_stub_number(stub, SQL_SETTING_ELECTION_TIMEOUT);
+    options.first_start_ms = sql_stub_number(stub, SQL_SETTING_FIRST_START);
+    options.save_after_mib = sql_stub_number(stub, SQL_SETTING_SAVE_AFTER);
+    options.no_early_election = sql_stub_number(stub, SQL_SETTING_NO_EARLY_ELECTION) != 0;
     options.directory_lost = start->directory_lost;
     options.cancel_start = start->cancel;
     options.log = log_line;
     cluster->path = member->path;
     cluster->hand_over = hand_over;
-    member->wait_ms = sql_card_number(card, SQL_SETTING_WAIT);
-    cli_card_use_words();
+    member->wait_ms = sql_stub_number(stub, SQL_SETTING_WAIT);
+    cli_stub_use_words();
     const bool is_new = !has_log(member->directory);
-    const bool has_run_before = has_run(card, member->directory);
+    const bool has_run_before = has_run(stub, member->directory);
     const bool is_open = open_machine(member, is_new, why);
     if (is_open) {
         open_replica(member, options,
@@ -425,27 +425,27 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
 
     sql_machine_keep_room(&cluster->machine);
     member->may_be_lost = is_new && start->directory_lost;
-    warn_of_risks(member, card);
+    warn_of_risks(member, stub);
     return true;
 }
 
-static bool open_with_card(struct sql_member *member, const struct sql_start *start, struct sql_why *why)
+static bool open_with_stub(struct sql_member *member, const struct sql_start *start, struct sql_why *why)
 {
-    struct sql_card stored = {{NULL}};
-    const bool valid = sql_card_read(member->path, &stored, why);
-    struct sql_card card = sql_card_corrected(&stored, start->corrections);
-    const bool changed = memcmp(&card, &stored, sizeof card) != 0;
+    struct sql_stub stored = {{NULL}};
+    const bool valid = sql_stub_read(member->path, &stored, why);
+    struct sql_stub stub = sql_stub_corrected(&stored, start->corrections);
+    const bool changed = memcmp(&stub, &stored, sizeof stub) != 0;
     char id[12];
-    const bool opened = valid && open_cluster(member, start, &card, why);
+    const bool opened = valid && open_cluster(member, start, &stub, why);
 
     (void)snprintf(id, sizeof id, "%u", member->cluster.id);
-    card.values[SQL_SETTING_STARTED] = id;
-    if (opened && (changed || sql_card_differs(&stored, &card, SQL_SETTING_STARTED)) &&
-        !sql_card_write(member->path, 0600, &card, why)) {
+    stub.values[SQL_SETTING_STARTED] = id;
+    if (opened && (changed || sql_stub_differs(&stored, &stub, SQL_SETTING_STARTED)) &&
+        !sql_stub_write(member->path, 0600, &stub, why)) {
         sql_log(SQLITE_WARNING, member->path, why->text);
     }
 
-    sql_card_clear(&stored);
+    sql_stub_clear(&stored);
     return opened;
 }
 
@@ -517,7 +517,7 @@ static int start_member(const struct sql_start *start, int lock, struct sql_queu
     close_unwanted();
     const bool restarts = has_log(member->directory);
     struct sql_startup *startup = restarts ? sql_startup_begin(member->directory) : NULL;
-    const bool opened = open_with_card(member, start, why);
+    const bool opened = open_with_stub(member, start, why);
     sql_startup_end(startup);
     if (!opened) {
         const int code = restarts && member->lacks_address ? SQL_NO_ADDRESS : SQLITE_CANTOPEN;
@@ -557,13 +557,13 @@ static struct sql_queue *find_running(const struct stat *directory)
 /* Refuses to begin again with an empty database where a member has run. */
 static bool check_data(const struct sql_start *start, const char *directory, struct sql_why *why)
 {
-    struct sql_card stored = {{NULL}};
-    const bool valid = sql_card_read(start->path, &stored, why);
-    const struct sql_card card = sql_card_corrected(&stored, start->corrections);
-    const bool alone = sql_card_member_count(&card) == 1;
-    const bool may_start = start->directory_lost ? !alone : !has_run(&card, directory);
+    struct sql_stub stored = {{NULL}};
+    const bool valid = sql_stub_read(start->path, &stored, why);
+    const struct sql_stub stub = sql_stub_corrected(&stored, start->corrections);
+    const bool alone = sql_stub_member_count(&stub) == 1;
+    const bool may_start = start->directory_lost ? !alone : !has_run(&stub, directory);
 
-    sql_card_clear(&stored);
+    sql_stub_clear(&stored);
     if (!valid || may_start || has_log(directory)) {
         return valid;
     }
@@ -579,14 +579,14 @@ static bool check_data(const struct sql_start *start, const char *directory, str
 /* A key that the caller corrects is left to the start, which then fails at once. */
 static bool lacks_key(const struct sql_start *start, struct sql_why *why)
 {
-    struct sql_card card = {{NULL}};
+    struct sql_stub stub = {{NULL}};
     struct dgraft_key keys[2];
-    (void)sql_card_read(start->path, &card, why);
-    const char *key = sql_card_text(&card, SQL_SETTING_KEY);
-    const bool lacks = key != NULL && !sql_card_differs(&card, start->corrections, SQL_SETTING_KEY) &&
+    (void)sql_stub_read(start->path, &stub, why);
+    const char *key = sql_stub_text(&stub, SQL_SETTING_KEY);
+    const bool lacks = key != NULL && !sql_stub_differs(&stub, start->corrections, SQL_SETTING_KEY) &&
                        dgraft_keys_read(key, &keys[0], &keys[1], why->text, sizeof why->text) != DGRAFT_OK;
     explicit_bzero(keys, sizeof keys);
-    sql_card_clear(&card);
+    sql_stub_clear(&stub);
     return lacks;
 }
 

@@ -3,12 +3,12 @@
 #ifndef SQL_MEMBER_H
 #define SQL_MEMBER_H
 
-#include "sql_card.h"
 #include "sql_host.h"
+#include "sql_stub.h"
 
 struct sql_start {
     const char *path;                   /* of the card, absolute */
-    const struct sql_card *corrections; /* are stored once the member has started with them */
+    const struct sql_stub *corrections; /* are stored once the member has started with them */
     bool directory_lost;
     const volatile int *cancel; /* as `cancel_start` in replica.h */
     bool serves;                /* this process is `serve`: it ignores a claim, and hands nothing over */

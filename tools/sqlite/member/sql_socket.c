@@ -83,15 +83,15 @@ static struct msghdr message_of(struct iovec *part, union descriptor_message *co
         .msg_iov = part, .msg_iovlen = 1, .msg_control = control, .msg_controllen = CMSG_LEN(sizeof(int))};
 }
 
-bool sql_socket_send_hello(int socket, struct sql_hello hello, int card)
+bool sql_socket_send_hello(int socket, struct sql_hello hello, int stub)
 {
     union descriptor_message control;
     struct iovec part = {&hello, sizeof hello};
     const struct msghdr message = message_of(&part, &control);
-    control.head.cmsg_len = CMSG_LEN(sizeof card);
+    control.head.cmsg_len = CMSG_LEN(sizeof stub);
     control.head.cmsg_level = SOL_SOCKET;
     control.head.cmsg_type = SCM_RIGHTS;
-    memcpy(control.bytes + CMSG_LEN(0), &card, sizeof card);
+    memcpy(control.bytes + CMSG_LEN(0), &stub, sizeof stub);
     return sendmsg(socket, &message, MSG_NOSIGNAL) == sizeof hello;
 }
 
@@ -100,18 +100,18 @@ int sql_socket_receive_hello(int socket, struct sql_hello *hello)
     union descriptor_message control;
     struct iovec part = {hello, sizeof *hello};
     struct msghdr message = message_of(&part, &control);
-    int card = -1;
+    int stub = -1;
 
     *hello = (struct sql_hello){.format = 0};
     ssize_t got;
     while ((got = recvmsg(socket, &message, MSG_CMSG_CLOEXEC)) < 0 && errno == EINTR) {
     }
-    if (got > 0 && control.head.cmsg_type == SCM_RIGHTS && control.head.cmsg_len == CMSG_LEN(sizeof card)) {
-        memcpy(&card, control.bytes + CMSG_LEN(0), sizeof card);
+    if (got > 0 && control.head.cmsg_type == SCM_RIGHTS && control.head.cmsg_len == CMSG_LEN(sizeof stub)) {
+        memcpy(&stub, control.bytes + CMSG_LEN(0), sizeof stub);
     } else if (got >= 0) {
         errno = (message.msg_flags & MSG_CTRUNC) != 0 ? EMFILE : EPROTO;
     }
-    return card;
+    return stub;
 }
 
 ssize_t sql_spin_receive(struct sql_spin *spin, int socket, void *bytes, size_t size)

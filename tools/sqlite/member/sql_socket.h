@@ -36,7 +36,7 @@ int sql_socket_connect(const char *directory);
 /* Limits the time that sending and receiving wait; 0: no limit. */
 void sql_socket_limit(int socket, unsigned ms);
 
-bool sql_socket_send_hello(int socket, struct sql_hello hello, int card);
+bool sql_socket_send_hello(int socket, struct sql_hello hello, int stub);
 
 /* Returns the descriptor of the card, or -1 and errno. EMFILE: it was sent, and this process cannot take it. */
 int sql_socket_receive_hello(int socket, struct sql_hello *hello);

@@ -48,7 +48,7 @@ static bool convert(const struct sql_arguments *arguments, bool (*steps)(struct 
     if (stat(job.from, &job.target.model) != 0) {
         return SQL_FAIL(why, false, "cannot read it: %s", strerror(errno));
     }
-    if (!sql_card_check_new(&arguments->card, why)) {
+    if (!sql_stub_check_new(&arguments->stub, why)) {
         return false;
     }
 
@@ -75,8 +75,8 @@ static bool run_restore(struct conversion *job, const struct dgraft_replica_sour
     char directory[PATH_MAX];
     struct dgraft_replica_options options = sql_machine_options(&job->machine);
     options.directory = sql_directory_path(job->target.work, SQL_REPLICA_NAME, directory);
-    options.id = sql_card_number(&job->arguments->card, SQL_SETTING_ID);
-    options.members = sql_card_text(&job->arguments->card, SQL_SETTING_MEMBERS);
+    options.id = sql_stub_number(&job->arguments->stub, SQL_SETTING_ID);
+    options.members = sql_stub_text(&job->arguments->stub, SQL_SETTING_MEMBERS);
     options.log = log_line;
     options.commit = NULL; /* the file is temporary, and a checkpoint of it would stay behind */
     options.is_empty = NULL;
@@ -97,13 +97,13 @@ static struct dgraft_replica_source source_of(const struct conversion *job, char
 static bool publish_member(struct conversion *job)
 {
     char id[12];
-    struct sql_card card = job->arguments->card; /* borrows its values */
-    (void)snprintf(id, sizeof id, "%u", sql_card_number(&card, SQL_SETTING_ID));
-    card.values[SQL_SETTING_STARTED] = id;
-    if (!sql_target_publish_member(&job->target, &card, job->why)) {
+    struct sql_stub stub = job->arguments->stub; /* borrows its values */
+    (void)snprintf(id, sizeof id, "%u", sql_stub_number(&stub, SQL_SETTING_ID));
+    stub.values[SQL_SETTING_STARTED] = id;
+    if (!sql_target_publish_member(&job->target, &stub, job->why)) {
         return false;
     }
-    sql_card_warn(&card, job->target.path);
+    sql_stub_warn(&stub, job->target.path);
     (void)printf("member %s is set up with %" PRIu64 " bytes; all members must have the digest %016" PRIx64 "\n", id,
                  job->machine.state.ledger.file_bytes, sql_state_digest(&job->machine.state));
     return true;
@@ -281,7 +281,7 @@ static bool restore_newest(struct conversion *job, const struct dgraft_replica_s
 {
     char directory[PATH_MAX];
     struct sql_state stored = {.directory = find_member(job->from, directory)};
-    const struct sql_counter counter = sql_beside_counter(directory, SQL_DATA_NAME);
+    const struct sql_counter counter = sql_sibling_counter(directory, SQL_DATA_NAME);
     const uint32_t in_file = counter.is_damaged ? 0 : counter.value;
 
     sql_rescue_log_findings(source->path);
@@ -293,7 +293,7 @@ static bool restore_newest(struct conversion *job, const struct dgraft_replica_s
         return done;
     }
 
-    const uint32_t in_log = done ? sql_beside_counter(job->target.work, SQL_DATA_NAME).value : 0;
+    const uint32_t in_log = done ? sql_sibling_counter(job->target.work, SQL_DATA_NAME).value : 0;
     const uint64_t logged = done ? job->machine.state.ledger.version : 0;
 
     /* A running member may change its file while it is being copied. */
@@ -337,7 +337,7 @@ static bool fetch_from_member(struct conversion *job)
     struct sql_link link = {.path = job->from, .access.local = job->arguments->local, .guest_only = true};
     struct sql_image *image = job->machine.state.image;
     uint8_t bytes[SQL_CALL_BYTES_MAX];
-    int code = sql_link_open(&link, &(struct sql_start){.path = job->from, .corrections = &job->arguments->card});
+    int code = sql_link_open(&link, &(struct sql_start){.path = job->from, .corrections = &job->arguments->stub});
     if (code == SQLITE_OK) {
         code = sql_link_call(&link, &(struct sql_call){.kind = SQL_CALL_BEGIN_READ, .size = SQL_HEADER_BYTES}, bytes);
     }

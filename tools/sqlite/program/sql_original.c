@@ -1,6 +1,6 @@
 #include "sql_original.h"
 
-#include "cli_card.h"
+#include "cli_stub.h"
 #include "draft_file.h"
 #include "sql_system.h"
 #include "sql_wal_check.h"
@@ -102,7 +102,7 @@ static bool remove_journals(const char *path, struct sql_why *why)
 {
     char name[PATH_MAX];
     uint8_t first = 0;
-    const int journal = open(sql_beside_name(path, "-journal", name), O_RDONLY | O_CLOEXEC);
+    const int journal = open(sql_sibling_name(path, "-journal", name), O_RDONLY | O_CLOEXEC);
     if (journal >= 0) {
         if (read(journal, &first, 1) >= 0 && first == 0) {
             (void)unlink(name);
@@ -110,9 +110,9 @@ static bool remove_journals(const char *path, struct sql_why *why)
         (void)close(journal);
     }
 
-    return sql_beside_check_journals(path, why) || SQL_FAIL(why, false,
-                                                            "SQLite has not taken its WAL file or journal in: check "
-                                                            "that the disk has room, and that no program uses it");
+    return sql_sibling_check_journals(path, why) || SQL_FAIL(why, false,
+                                                             "SQLite has not taken its WAL file or journal in: check "
+                                                             "that the disk has room, and that no program uses it");
 }
 
 static bool check_file(const char *path, struct sql_why *why)
@@ -120,14 +120,14 @@ static bool check_file(const char *path, struct sql_why *why)
     char kept[PATH_MAX];
     struct stat found;
     struct stat other;
-    if (cli_card_is_at(path)) {
+    if (cli_stub_is_at(path)) {
         return SQL_FAIL(why, false, "this database is replicated already");
     }
     if (stat(path, &found) != 0 || !S_ISREG(found.st_mode) || (geteuid() != 0 && geteuid() != found.st_uid)) {
         return SQL_FAIL(why, false, "only a regular file can be converted in place, and only by its owner or root");
     }
 
-    const bool is_kept = lstat(sql_beside_name(path, SQL_ORIGINAL_SUFFIX, kept), &other) == 0;
+    const bool is_kept = lstat(sql_sibling_name(path, SQL_ORIGINAL_SUFFIX, kept), &other) == 0;
     if (is_kept && (other.st_dev != found.st_dev || other.st_ino != found.st_ino)) {
         return SQL_FAIL(why, false, "%s exists, and the original is to be kept under that name: move it away", kept);
     }
@@ -175,7 +175,7 @@ bool sql_original_is_undisturbed(const struct sql_original *original, struct sql
 bool sql_original_keep(struct sql_original *original, struct sql_why *why)
 {
     char kept[PATH_MAX];
-    original->is_linked = link(original->path, sql_beside_name(original->path, SQL_ORIGINAL_SUFFIX, kept)) == 0;
+    original->is_linked = link(original->path, sql_sibling_name(original->path, SQL_ORIGINAL_SUFFIX, kept)) == 0;
     if ((!original->is_linked && errno != EEXIST) || fsync(original->file) != 0 ||
         !dgraft_draft_sync_name(original->file, kept)) {
         return SQL_FAIL(why, false, "cannot keep the original as %s: %s", kept, strerror(errno));
@@ -189,7 +189,7 @@ bool sql_original_keep(struct sql_original *original, struct sql_why *why)
 bool sql_original_put_back(struct sql_original *original)
 {
     char kept[PATH_MAX];
-    return dgraft_draft_publish(original->file, sql_beside_name(original->path, SQL_ORIGINAL_SUFFIX, kept),
+    return dgraft_draft_publish(original->file, sql_sibling_name(original->path, SQL_ORIGINAL_SUFFIX, kept),
                                 original->path) == DRAFT_PUBLISHED;
 }
 
@@ -197,7 +197,7 @@ void sql_original_release(struct sql_original *original)
 {
     char kept[PATH_MAX];
     if (original->is_linked && sql_is_file_at(original->file, original->path)) {
-        (void)unlink(sql_beside_name(original->path, SQL_ORIGINAL_SUFFIX, kept));
+        (void)unlink(sql_sibling_name(original->path, SQL_ORIGINAL_SUFFIX, kept));
     }
     close_file(original);
 }

@@ -166,7 +166,7 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         arguments.http = &http;
     } else if (key < OPTION_SETTING || key >= OPTION_SETTING + SQL_SETTINGS) {
         return ARGP_ERR_UNKNOWN;
-    } else if (!sql_card_set(&arguments.card, (unsigned)key - OPTION_SETTING, value != NULL ? value : "1", NULL,
+    } else if (!sql_stub_set(&arguments.stub, (unsigned)key - OPTION_SETTING, value != NULL ? value : "1", NULL,
                              &why)) {
         char escaped[2 * sizeof why.text];
         cli_misuse(state, "%s", cli_escape_text(why.text, escaped, sizeof escaped));
@@ -178,7 +178,7 @@ static error_t parse_path(int key, char *value, struct argp_state *state)
 {
     /* A second path that was merely forgotten must not convert the first. */
     const bool names_member =
-        arguments.card.values[SQL_SETTING_ID] != NULL || arguments.card.values[SQL_SETTING_MEMBERS] != NULL;
+        arguments.stub.values[SQL_SETTING_ID] != NULL || arguments.stub.values[SQL_SETTING_MEMBERS] != NULL;
     if (key == ARGP_KEY_ARG && state->arg_num < command->path_count) {
         resolve_path(state, value, arguments.paths[state->arg_num]);
         return 0;
@@ -257,7 +257,7 @@ int main(int argc, char **argv)
     argp_program_version_hook = print_version;
     cli_parse(&argp, argc - 1, argv + 1, NULL);
     sql_log_to(print_line);
-    cli_card_use_options();
+    cli_stub_use_options();
     if (!command->run(&arguments, &why)) {
         sql_log(SQLITE_ERROR, command->path_count > 0 ? arguments.paths[0] : command->name, why.text);
         return EXIT_FAILURE;

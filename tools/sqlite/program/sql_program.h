@@ -8,7 +8,7 @@ struct http_address;
 
 struct sql_arguments {
     char paths[2][PATH_MAX]; /* absolute, and without symbolic links */
-    struct sql_card card;
+    struct sql_stub stub;
     struct dgraft_replica_source source;
     bool directory_lost;
     bool local;

@@ -1,9 +1,9 @@
 #include "sql_replay.h"
 
 #include "replica_bookmark.h"
-#include "sql_beside.h"
 #include "sql_directory.h"
 #include "sql_filter.h"
+#include "sql_sibling.h"
 #include "sql_transaction.h"
 
 #include <dgraft/log_walk.h>
@@ -118,6 +118,6 @@ int sql_replay_copy(struct sql_state *state, const char *work, bool *is_doubtful
 
     state->directory = directory;
     *is_doubtful = error == 0 && state->ledger.version > committed &&
-                   sql_replay_whole_counter(state, sql_beside_counter(directory, SQL_DATA_NAME).value + 1) != 0;
+                   sql_replay_whole_counter(state, sql_sibling_counter(directory, SQL_DATA_NAME).value + 1) != 0;
     return error;
 }

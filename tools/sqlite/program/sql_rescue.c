@@ -1,8 +1,8 @@
 #include "sql_rescue.h"
 
 #include "file_names.h"
-#include "sql_beside.h"
 #include "sql_replay.h"
+#include "sql_sibling.h"
 
 #include <dgraft/verdict.h>
 #include <fcntl.h>
@@ -88,7 +88,7 @@ void sql_rescue_warn(const char *directory, uint32_t counter)
     static const char *const names[] = {SQL_DATA_NAME, SQL_OLD_DATA_NAME, SQL_LOST_DATA_NAME};
     struct sql_why why;
     for (size_t i = sql_member_is_locked(directory) ? 1 : 0; i < sizeof names / sizeof *names; i++) {
-        const struct sql_counter found = sql_beside_counter(directory, names[i]);
+        const struct sql_counter found = sql_sibling_counter(directory, names[i]);
         if (found.is_damaged) {
             sql_explain(
                 &why, "the file `%s` has a damaged header, and may hold changes that the log lacks: check a copy of it",

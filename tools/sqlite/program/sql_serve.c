@@ -4,11 +4,11 @@
 #include "cli_notify.h"
 #include "http_node.h"
 #include "replica_state.h"
-#include "sql_beside.h"
 #include "sql_claim.h"
 #include "sql_guest.h"
 #include "sql_process.h"
 #include "sql_program.h"
+#include "sql_sibling.h"
 #include "sql_startup.h"
 
 #include <dgraft/node.h>
@@ -92,35 +92,35 @@ static void raise_descriptor_limit(const char *path)
     }
 }
 
-static bool ensure_card(const char *path, const struct sql_card *card, struct sql_why *why)
+static bool ensure_stub(const char *path, const struct sql_stub *stub, struct sql_why *why)
 {
     struct stat found;
     const bool may_make =
-        sql_beside_check_new(path, why); /* first, because another start writes the card before its data */
+        sql_sibling_check_new(path, why); /* first, because another start writes the card before its data */
     if (stat(path, &found) == 0 && found.st_size > 0) {
-        struct sql_card stored = {{NULL}};
-        const bool valid = sql_card_read(path, &stored, why);
-        sql_card_clear(&stored);
+        struct sql_stub stored = {{NULL}};
+        const bool valid = sql_stub_read(path, &stored, why);
+        sql_stub_clear(&stored);
         return valid;
     }
-    if (may_make && card->values[SQL_SETTING_ID] == NULL && card->values[SQL_SETTING_MEMBERS] == NULL) {
+    if (may_make && stub->values[SQL_SETTING_ID] == NULL && stub->values[SQL_SETTING_MEMBERS] == NULL) {
         return SQL_FAIL(why, false, "there is no such database; to make one, give --id and --members");
     }
-    return may_make && sql_card_check_new(card, why) && sql_card_write(path, 0644, card, why);
+    return may_make && sql_stub_check_new(stub, why) && sql_stub_write(path, 0644, stub, why);
 }
 
 /* A program that works must not give up the member for a start that is sure to fail. */
 static bool check_settings(const struct sql_start *start, struct sql_why *why)
 {
-    struct sql_card card = {{NULL}};
+    struct sql_stub stub = {{NULL}};
     struct dgraft_key keys[2];
     struct dgraft_members members;
-    bool valid = sql_card_read(start->path, &card, why);
-    const struct sql_card corrected = sql_card_corrected(&card, start->corrections);
-    const char *key = sql_card_text(&corrected, SQL_SETTING_KEY);
-    const char *list = sql_card_text(&corrected, SQL_SETTING_MEMBERS);
-    const unsigned id = sql_card_number(&corrected, SQL_SETTING_ID);
-    const unsigned started_as = sql_card_number(&card, SQL_SETTING_STARTED);
+    bool valid = sql_stub_read(start->path, &stub, why);
+    const struct sql_stub corrected = sql_stub_corrected(&stub, start->corrections);
+    const char *key = sql_stub_text(&corrected, SQL_SETTING_KEY);
+    const char *list = sql_stub_text(&corrected, SQL_SETTING_MEMBERS);
+    const unsigned id = sql_stub_number(&corrected, SQL_SETTING_ID);
+    const unsigned started_as = sql_stub_number(&stub, SQL_SETTING_STARTED);
 
     valid = valid && (started_as == 0 || started_as == id ||
                       SQL_FAIL(why, false, "this is the database of member %u: correct --id", started_as));
@@ -128,7 +128,7 @@ static bool check_settings(const struct sql_start *start, struct sql_why *why)
         valid && (key == NULL || dgraft_keys_read(key, &keys[0], &keys[1], why->text, sizeof why->text) == DGRAFT_OK);
     valid = valid && (list == NULL || dgraft_members_parse(list, &members, why->text, sizeof why->text) == DGRAFT_OK);
     explicit_bzero(keys, sizeof keys);
-    sql_card_clear(&card);
+    sql_stub_clear(&stub);
     return valid;
 }
 
@@ -137,13 +137,13 @@ static int ask_for_handover(const char *path, const char *directory, struct sql_
 {
     struct sql_guest *guest;
     uint64_t unused;
-    const int card = open(path, O_RDONLY | O_CLOEXEC);
-    if (card < 0) {
+    const int stub = open(path, O_RDONLY | O_CLOEXEC);
+    if (stub < 0) {
         return SQL_FAIL(why, SQLITE_CANTOPEN, "cannot open it: %s", strerror(errno));
     }
 
-    int code = sql_guest_open(directory, card, (struct sql_access){.wait_ms = 1000}, &guest, why);
-    (void)close(card);
+    int code = sql_guest_open(directory, stub, (struct sql_access){.wait_ms = 1000}, &guest, why);
+    (void)close(stub);
     if (code == SQLITE_OK) {
         code = sql_guest_call(guest, &(struct sql_call){.kind = SQL_CALL_HAND_OVER}, NULL, &unused, why);
         sql_guest_close(guest);
@@ -256,7 +256,7 @@ static bool watch_member(struct service *service, struct dgraft_node *node, stru
 }
 
 /* Starts the member and watches it. The caller closes the server, then the card that has its key, and the member. */
-static bool run_member(const struct sql_start *start, struct http_node *http, struct sql_card *card,
+static bool run_member(const struct sql_start *start, struct http_node *http, struct sql_stub *stub,
                        struct sql_why *why)
 {
     struct service *service = http->sink.context;
@@ -271,11 +271,11 @@ static bool run_member(const struct sql_start *start, struct http_node *http, st
     struct dgraft_node *node = service->queue->cluster->replica->node;
     service->alive_ns = sql_now_ns();
     if (http->server != NULL) {
-        if (!sql_card_read(start->path, card, why)) {
+        if (!sql_stub_read(start->path, stub, why)) {
             return false;
         }
-        const struct sql_card corrected = sql_card_corrected(card, start->corrections);
-        if (!http_node_attach(http, node, sql_card_text(&corrected, SQL_SETTING_KEY))) {
+        const struct sql_stub corrected = sql_stub_corrected(stub, start->corrections);
+        if (!http_node_attach(http, node, sql_stub_text(&corrected, SQL_SETTING_KEY))) {
             return SQL_FAIL(why, false, "cannot serve HTTP");
         }
     }
@@ -288,7 +288,7 @@ static bool run_member(const struct sql_start *start, struct http_node *http, st
 bool sql_program_serve(const struct sql_arguments *arguments, struct sql_why *why)
 {
     const struct sql_start start = {.path = arguments->paths[0],
-                                    .corrections = &arguments->card,
+                                    .corrections = &arguments->stub,
                                     .directory_lost = arguments->directory_lost,
                                     .cancel = &ending,
                                     .serves = true};
@@ -296,7 +296,7 @@ bool sql_program_serve(const struct sql_arguments *arguments, struct sql_why *wh
     struct http_node http = {.sink = {&service, log_http},
                              .find_hang = find_hang,
                              .starting = "this member is starting, or another process still runs it: see its log"};
-    struct sql_card card = {{NULL}};
+    struct sql_stub stub = {{NULL}};
 
     (void)signal(SIGINT, note_signal);
     (void)signal(SIGTERM, note_signal);
@@ -311,9 +311,9 @@ bool sql_program_serve(const struct sql_arguments *arguments, struct sql_why *wh
         return SQL_FAIL(why, false, "the member was not started");
     }
 
-    const bool ended_well = ensure_card(start.path, start.corrections, why) && run_member(&start, &http, &card, why);
+    const bool ended_well = ensure_stub(start.path, start.corrections, why) && run_member(&start, &http, &stub, why);
     http_node_close(&http);
-    sql_card_clear(&card);
+    sql_stub_clear(&stub);
     sql_member_close_all();
     return ended_well;
 }

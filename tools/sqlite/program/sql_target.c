@@ -31,7 +31,7 @@ static void empty_directory(const char *path)
 static void remove_beside(const char *path, const char *suffix)
 {
     char name[PATH_MAX];
-    empty_directory(sql_beside_name(path, suffix, name));
+    empty_directory(sql_sibling_name(path, suffix, name));
     (void)remove(name);
 }
 
@@ -51,7 +51,7 @@ static mode_t mode_of(const struct sql_target *target)
 static bool take_lock(struct sql_target *target, struct sql_why *why)
 {
     struct stat found;
-    if (mkdir(sql_beside_name(target->path, LOCK_SUFFIX, target->work), 0700) != 0 && errno != EEXIST) {
+    if (mkdir(sql_sibling_name(target->path, LOCK_SUFFIX, target->work), 0700) != 0 && errno != EEXIST) {
         return SQL_FAIL(why, false, "cannot write %s: %s", target->path, strerror(errno));
     }
 
@@ -86,16 +86,16 @@ static bool check_free(const struct sql_target *target, struct sql_why *why)
             "%s exists: choose another name. To convert a plain database in place, give `import` only its path",
             target->path);
     }
-    if (sql_beside_is_unfinished(target->path)) {
+    if (sql_sibling_is_unfinished(target->path)) {
         remove_unfinished(target);
     }
-    if (sql_beside_has_data(target->path)) {
+    if (sql_sibling_has_data(target->path)) {
         return SQL_FAIL(why, false,
                         "%s" SQL_DIRECTORY_SUFFIX
                         " exists, and has a member's data: move it away, or choose another name",
                         target->path);
     }
-    return target->original != NULL || sql_beside_check_journals(target->path, why);
+    return target->original != NULL || sql_sibling_check_journals(target->path, why);
 }
 
 bool sql_target_begin(struct sql_target *target, struct sql_why *why)
@@ -124,7 +124,7 @@ bool sql_target_begin(struct sql_target *target, struct sql_why *why)
     }
 
     remove_beside(target->path, VOLUME_SUFFIX);
-    return mkdir(sql_beside_name(target->path, VOLUME_SUFFIX, target->work), 0700) == 0 ||
+    return mkdir(sql_sibling_name(target->path, VOLUME_SUFFIX, target->work), 0700) == 0 ||
            SQL_FAIL(why, false, "cannot write into %s: %s", directory, strerror(errno));
 }
 
@@ -195,7 +195,7 @@ static bool replace_original(const struct sql_target *target, int file, const ch
 }
 
 /* The permissions of a card decide who may be a guest. So one that follows another card ignores the umask. */
-static bool publish_card(const struct sql_target *target, const char *draft, struct sql_why *why)
+static bool publish_stub(const struct sql_target *target, const char *draft, struct sql_why *why)
 {
     const int file = open(draft, O_RDONLY | O_CLOEXEC);
     if (file < 0) {
@@ -203,7 +203,7 @@ static bool publish_card(const struct sql_target *target, const char *draft, str
     }
 
     (void)copy_owner(draft, NULL, 0, NULL);
-    if (target->original == NULL && cli_card_is_at(target->source)) {
+    if (target->original == NULL && cli_stub_is_at(target->source)) {
         (void)fchmod(file, mode_of(target));
     }
 
@@ -218,18 +218,18 @@ static bool publish_card(const struct sql_target *target, const char *draft, str
     return done;
 }
 
-bool sql_target_publish_member(struct sql_target *target, const struct sql_card *card, struct sql_why *why)
+bool sql_target_publish_member(struct sql_target *target, const struct sql_stub *stub, struct sql_why *why)
 {
     char draft[PATH_MAX];
     char directory[PATH_MAX];
     struct sql_why cause;
     const bool had_directory = access(sql_member_directory(target->path, directory), F_OK) == 0;
-    if (!sql_card_write(sql_beside_name(target->path, SQL_DRAFT_SUFFIX, draft), mode_of(target), card, &cause)) {
+    if (!sql_stub_write(sql_sibling_name(target->path, SQL_DRAFT_SUFFIX, draft), mode_of(target), stub, &cause)) {
         sql_explain(why, "the card %.300s: %.400s", target->path, cause.text);
-    } else if (publish_card(target, draft, why)) {
+    } else if (publish_stub(target, draft, why)) {
         return true;
     }
-    if (sql_beside_is_unfinished(target->path)) {
+    if (sql_sibling_is_unfinished(target->path)) {
         remove_unfinished(target);
     }
     if (!had_directory) {

@@ -3,8 +3,8 @@
 #ifndef SQL_TARGET_H
 #define SQL_TARGET_H
 
-#include "sql_card.h"
 #include "sql_original.h"
+#include "sql_stub.h"
 
 #include <sys/stat.h>
 
@@ -24,7 +24,7 @@ bool sql_target_begin(struct sql_target *target, struct sql_why *why);
 void sql_target_clear(const struct sql_target *target);
 
 /* Publish the replica's directory in the work directory with a card, or the database file there. */
-bool sql_target_publish_member(struct sql_target *target, const struct sql_card *card, struct sql_why *why);
+bool sql_target_publish_member(struct sql_target *target, const struct sql_stub *stub, struct sql_why *why);
 bool sql_target_publish_plain(const struct sql_target *target, struct sql_why *why);
 
 void sql_target_end(struct sql_target *target);

@@ -46,12 +46,12 @@ bool sql_wal_check(const char *path, struct sql_why *why)
     }
 
     for (int i = 0; state != SQL_WAL_READABLE && i < WAL_READS; i++) {
-        state = sql_wal_judge(sql_beside_name(real, "-wal", wal),
-                              is_in_wal_mode(real) ? sql_beside_name(real, "-shm", other) : "");
+        state = sql_wal_judge(sql_sibling_name(real, "-wal", wal),
+                              is_in_wal_mode(real) ? sql_sibling_name(real, "-shm", other) : "");
     }
 
     const char *name = strrchr(real, '/') + 1;
-    const char *mark = sql_beside_name(real, REFUSAL_SUFFIX, other);
+    const char *mark = sql_sibling_name(real, REFUSAL_SUFFIX, other);
     if (state == SQL_WAL_READABLE) {
         return access(mark, F_OK) != 0 ||
                SQL_FAIL(why, false,

@@ -75,7 +75,7 @@ static bool apply_new(struct sql_machine *machine, const void *bytes, size_t siz
     struct sql_command command = {.transaction = 0};
     *accepted = sql_command_decode(bytes, size, &command) && sql_rules_apply(&next, &command, time_ns);
     int error = *accepted ? store_command(machine, &command, &next) : 0;
-    if (sql_is_full(error) && sql_room_lend_to_commit(&machine->room, machine->state.ledger.file_bytes)) {
+    if (sql_is_full(error) && sql_reserve_lend_to_commit(&machine->reserve, machine->state.ledger.file_bytes)) {
         error = store_command(machine, &command, &next);
     }
     if (sql_may_pass(error)) {
@@ -144,7 +144,7 @@ void sql_apply_measure(struct sql_machine *machine)
         return;
     }
     machine->footprint.stored_bytes =
-        sql_image_size(state->image) + lasting_bytes + checksum_bytes + sql_room_reserve_bytes(ledger->file_bytes);
+        sql_image_size(state->image) + lasting_bytes + checksum_bytes + sql_reserve_bytes(ledger->file_bytes);
 }
 
 void sql_apply_end_batch(void *context, const void *bookmark)
@@ -159,7 +159,7 @@ void sql_apply_end_batch(void *context, const void *bookmark)
     }
     (void)pthread_mutex_unlock(&machine->lock);
     dgraft_replica_note_size(ledger->file_bytes + ledger->staged_bytes);
-    (void)sql_room_refill(&machine->room, ledger->file_bytes);
+    (void)sql_reserve_refill(&machine->reserve, ledger->file_bytes);
     sql_saving_note_batch(machine);
     sql_apply_measure(machine);
 }

@@ -8,7 +8,7 @@
  *   data.old    a file that had no checkpoint, until the member has rebuilt it
  *   data.lost   the newest file that its log cannot rebuild; earlier ones have numbers. Only the operator removes them
  *   aside.N/    a member's directory from before a suspect snapshot, made by version 0.4.0. Only the operator removes them
- *   reserve     allocated space without contents (sql_room.h)
+ *   reserve     allocated space without contents (sql_reserve.h)
  *   raft/       the replica's directory
  *   claim       empty; `dgraft-sqlite serve` locks it while it waits to be the member (sql_claim.h)
  *   socket      for guests; the member's process also holds a flock on the directory */

@@ -115,13 +115,13 @@ static uint64_t database_bytes(struct sql_machine *machine)
 
 void sql_machine_keep_room(struct sql_machine *machine)
 {
-    (void)sql_room_refill(&machine->room, database_bytes(machine));
+    (void)sql_reserve_refill(&machine->reserve, database_bytes(machine));
 }
 
 bool sql_machine_lend_room(void *context, uint64_t bytes)
 {
     struct sql_machine *machine = context;
-    return sql_room_lend_to_log(&machine->room, database_bytes(machine), bytes);
+    return sql_reserve_lend_to_log(&machine->reserve, database_bytes(machine), bytes);
 }
 
 bool sql_machine_is_full(struct sql_machine *machine)
@@ -144,7 +144,7 @@ int sql_machine_check_room(struct sql_machine *machine, uint64_t change_bytes, u
     if (growth > 0 && getrlimit(RLIMIT_FSIZE, &limit) == 0 && file_bytes > limit.rlim_cur) {
         return EFBIG;
     }
-    return full != 0 ? full : sql_room_check(&machine->room, old_bytes, change_bytes + staged + growth);
+    return full != 0 ? full : sql_reserve_check(&machine->reserve, old_bytes, change_bytes + staged + growth);
 }
 
 static int read_saved(void *context, uint8_t *bytes, size_t size)
@@ -178,7 +178,7 @@ static uint64_t freed_bytes(const struct sql_machine *machine)
  * that would not be enough. */
 static bool make_room(struct sql_machine *machine, uint64_t bytes)
 {
-    const uint64_t free_bytes = sql_room_free_bytes(&machine->room);
+    const uint64_t free_bytes = sql_reserve_free_bytes(&machine->reserve);
     (void)pthread_mutex_lock(&machine->lock);
     const bool fits = machine->fault != 0 || bytes <= free_bytes || bytes - free_bytes <= freed_bytes(machine);
     if (fits && (machine->fault != 0 || bytes > free_bytes)) {
@@ -318,7 +318,7 @@ int sql_machine_open(struct sql_machine *machine, const char *directory, int (*p
         machine->checkpoints.has_none = true;
     }
 
-    sql_room_open(&machine->room, directory, machine->state.ledger.file_bytes);
+    sql_reserve_open(&machine->reserve, directory, machine->state.ledger.file_bytes);
     machine->checkpoints.has_parts = machine->state.ledger.staged_bytes != 0;
     machine->newest_version = machine->state.ledger.version;
     machine->fault = error;
@@ -335,6 +335,6 @@ void sql_machine_close(struct sql_machine *machine)
     if (sql_saving_end(machine, is_whole) && is_whole) {
         (void)mknod(sql_directory_path(machine->directory, SQL_CLOSED_NAME, path), S_IFREG | 0600, 0);
     }
-    sql_room_close(&machine->room);
+    sql_reserve_close(&machine->reserve);
     (void)close(machine->held);
 }

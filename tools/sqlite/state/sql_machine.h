@@ -8,7 +8,7 @@
 
 #include "machine_footprint.h"
 #include "sql_directory.h"
-#include "sql_room.h"
+#include "sql_reserve.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -65,7 +65,7 @@ struct sql_machine {
     /* Is called with the first block of a saved state for which there is no room; may be NULL. */
     void (*free_room)(const char *directory, const uint8_t *first);
     _Atomic uint64_t progress; /* grows while a large commit is written or a saved state is loaded */
-    struct sql_room room;
+    struct sql_reserve reserve;
     struct dgraft_machine_footprint footprint;
     struct sql_batch batch;
     struct sql_checkpoints checkpoints;

@@ -101,9 +101,9 @@ static bool try_checkpoint(struct saving *saving)
     }
     if (is_wanted && checkpoints->sync_error == 0) {
         error = sql_checkpoint_write(machine->directory, &saving->frozen, saving->bookmark);
-        if (sql_is_full(error) && sql_room_lend_to_checkpoint(&machine->room, saving->frozen.ledger.file_bytes)) {
+        if (sql_is_full(error) && sql_reserve_lend_to_checkpoint(&machine->reserve, saving->frozen.ledger.file_bytes)) {
             error = sql_checkpoint_write(machine->directory, &saving->frozen, saving->bookmark);
-            (void)sql_room_refill(&machine->room, saving->frozen.ledger.file_bytes);
+            (void)sql_reserve_refill(&machine->reserve, saving->frozen.ledger.file_bytes);
         }
         checkpoints->written = saving->number;
     }
@@ -168,8 +168,8 @@ void sql_saving_note_batch(struct sql_machine *machine)
     tend_rebuilding(machine);
     const bool is_first = checkpoints->has_none && machine->state.ledger.version > 0;
     const bool frees = has_shrunk(machine);
-    const bool is_futile =
-        frees && checkpoints->failed_with != 0 && checkpoints->failed_with == sql_room_free_bytes(&machine->room) + 1;
+    const bool is_futile = frees && checkpoints->failed_with != 0 &&
+                           checkpoints->failed_with == sql_reserve_free_bytes(&machine->reserve) + 1;
     const bool is_urgent = checkpoints->is_replaced || (frees && !is_futile) || is_first;
     const bool is_outdated = checkpoints->has_parts || checkpoints->log_bytes >= CHECKPOINT_AFTER_BYTES;
 
@@ -183,7 +183,7 @@ void sql_saving_note_batch(struct sql_machine *machine)
             !is_urgent && dgraft_thread_create(&checkpoints->thread, NULL, run_checkpoint, saving) == 0;
         if (!checkpoints->has_thread) {
             const bool is_written = end_with_checkpoint(saving, frees);
-            checkpoints->failed_with = frees && !is_written ? sql_room_free_bytes(&machine->room) + 1 : 0;
+            checkpoints->failed_with = frees && !is_written ? sql_reserve_free_bytes(&machine->reserve) + 1 : 0;
         }
         checkpoints->is_replaced = false;
         checkpoints->has_none = machine->state.ledger.version == 0; /* a cleared state has no bookmark */

@@ -3,19 +3,19 @@
 
 #include "cli_nearest.h"
 #include "min_max.h"
-#include "sql_beside.h"
 #include "sql_environment.h"
 #include "sql_journal.h"
 #include "sql_plain.h"
 #include "sql_preload.h"
 #include "sql_process.h"
+#include "sql_sibling.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum file_kind { KIND_MISSING, KIND_EMPTY, KIND_CARD, KIND_OTHER };
+enum file_kind { KIND_MISSING, KIND_EMPTY, KIND_STUB, KIND_OTHER };
 
 static sqlite3_vfs *system_vfs;
 static struct sql_vfs_pair pair;
@@ -41,7 +41,7 @@ static enum file_kind find_kind(const char *name, sqlite3_file *scratch, int fla
     }
 
     scratch->pMethods = NULL;
-    return (code == SQLITE_OK || code == SQLITE_IOERR_SHORT_READ) && cli_card_is_recognized(bytes, size) ? KIND_CARD
+    return (code == SQLITE_OK || code == SQLITE_IOERR_SHORT_READ) && cli_stub_is_recognized(bytes, size) ? KIND_STUB
                                                                                                          : KIND_OTHER;
 }
 
@@ -78,7 +78,7 @@ static bool asks_for_shared_cache(const char *name)
     return cache != NULL && strcmp(cache, "shared") == 0;
 }
 
-static bool read_uri(const char *name, struct sql_card *given, struct sql_why *why)
+static bool read_uri(const char *name, struct sql_stub *given, struct sql_why *why)
 {
     if (sqlite3_uri_boolean(name, "nolock", 0) || sqlite3_uri_boolean(name, "immutable", 0)) {
         return SQL_FAIL(why, false, "`nolock` and `immutable` cannot work, because other members write: use local=1");
@@ -89,7 +89,7 @@ static bool read_uri(const char *name, struct sql_card *given, struct sql_why *w
 
     for (enum sql_setting setting = 0; setting < SQL_SETTING_STARTED; setting++) {
         const char *value = sqlite3_uri_parameter(name, sql_setting_kinds[setting].name);
-        if (value != NULL && !sql_card_set(given, setting, value, NULL, why)) {
+        if (value != NULL && !sql_stub_set(given, setting, value, NULL, why)) {
             return false;
         }
     }
@@ -128,7 +128,7 @@ struct opening {
     bool makes_cards;
 };
 
-static bool make_card(const struct opening *opening, const struct sql_card *given, struct sql_why *why)
+static bool make_stub(const struct opening *opening, const struct sql_stub *given, struct sql_why *why)
 {
     if (opening->kind == KIND_OTHER) {
         return SQL_FAIL(why, false, "this is a plain file; to replicate a database, use `dgraft-sqlite import`");
@@ -139,8 +139,8 @@ static bool make_card(const struct opening *opening, const struct sql_card *give
     if ((opening->flags & (opening->kind == KIND_MISSING ? SQLITE_OPEN_CREATE : SQLITE_OPEN_READWRITE)) == 0) {
         return SQL_FAIL(why, false, "there is no such database, and this connection may not create it");
     }
-    return sql_card_check_new(given, why) && sql_beside_check_journals(opening->name, why) &&
-           sql_card_write(opening->name, 0644, given, why);
+    return sql_stub_check_new(given, why) && sql_sibling_check_journals(opening->name, why) &&
+           sql_stub_write(opening->name, 0644, given, why);
 }
 
 /* Warns once for each database, because a program may open it for every request. */
@@ -199,10 +199,10 @@ static int open_plain(const struct opening *opening, sqlite3_file *file, int *ou
 /* A member's directory, even an empty one, says that no plain database is to be made beside it. */
 static bool is_plain(const struct opening *opening, bool has_directory, bool has_data)
 {
-    if (opening->kind == KIND_CARD || (opening->makes_cards && asks_for_replication(opening->uri))) {
+    if (opening->kind == KIND_STUB || (opening->makes_cards && asks_for_replication(opening->uri))) {
         return false;
     }
-    return opening->kind == KIND_OTHER ? !has_data || sql_beside_is_unfinished(opening->name) : !has_directory;
+    return opening->kind == KIND_OTHER ? !has_data || sql_sibling_is_unfinished(opening->name) : !has_directory;
 }
 
 /* It is not inlined, because a thread that opens only plain files may have a small stack. */
@@ -212,8 +212,8 @@ __attribute__((noinline)) static int open_replicated(const struct opening *openi
     const char *name = opening->name;
     const char *uri = opening->uri;
     const int flags = opening->flags;
-    const bool is_card = opening->kind == KIND_CARD;
-    struct sql_card given = {{NULL}};
+    const bool is_stub = opening->kind == KIND_STUB;
+    struct sql_stub given = {{NULL}};
     const struct sql_start start = {
         .path = name, .corrections = &given, .directory_lost = sqlite3_uri_boolean(uri, "directory_lost", 0)};
     struct sql_link link = {.path = name,
@@ -223,12 +223,12 @@ __attribute__((noinline)) static int open_replicated(const struct opening *openi
     int code = SQLITE_CANTOPEN;
     if (opening->kind == KIND_OTHER && eaccess(name, R_OK) != 0) {
         sql_explain(&link.why, "this user may not read it");
-    } else if ((is_card || !has_data || sql_beside_check_new(name, &link.why)) && read_uri(uri, &given, &link.why) &&
-               (is_card || make_card(opening, &given, &link.why))) {
+    } else if ((is_stub || !has_data || sql_sibling_check_new(name, &link.why)) && read_uri(uri, &given, &link.why) &&
+               (is_stub || make_stub(opening, &given, &link.why))) {
         code = sql_file_open((struct sql_handle *)file, &link, &start);
     }
 
-    sql_card_clear(&given);
+    sql_stub_clear(&given);
     if (code != SQLITE_OK) {
         sql_log(SQLITE_CANTOPEN, name, link.why.text);
         return code;
@@ -248,11 +248,11 @@ static int open_database(const sqlite3_vfs *vfs, const char *name, sqlite3_file 
 {
     char directory[PATH_MAX];
     const bool has_directory = access(sql_member_directory(name, directory), F_OK) == 0;
-    const bool has_data = has_directory && sql_beside_has_data(name);
+    const bool has_data = has_directory && sql_sibling_has_data(name);
     const char *uri = (flags & SQLITE_OPEN_URI) != 0 ? name : NULL;
     const struct opening opening = {name, uri, flags, find_kind(name, file, flags),
                                     vfs != &pair.quiet && !names_vfs(uri, "unix")};
-    if (opening.kind != KIND_CARD && sql_environment_requires(system_vfs, name)) {
+    if (opening.kind != KIND_STUB && sql_environment_requires(system_vfs, name)) {
         sql_log(SQLITE_CANTOPEN, name,
                 SQL_REQUIRE_VARIABLE " names this path, but it has no card that this user can read: check that its "
                                      "volume is mounted, or run `dgraft-sqlite import`");

@@ -39,7 +39,7 @@ static bool find_due(uint64_t now_ns, char path[PATH_MAX])
 static bool peek_header(const char *path, uint8_t header[SQL_HEADER_BYTES])
 {
     char wait_ms[] = "1000";
-    const struct sql_card settings = {.values[SQL_SETTING_WAIT] = wait_ms};
+    const struct sql_stub settings = {.values[SQL_SETTING_WAIT] = wait_ms};
     const struct sql_call peek = {.kind = SQL_CALL_PEEK, .size = SQL_HEADER_BYTES};
     struct sql_link link = {.path = path, .guest_only = true};
     const bool answered =

@@ -30,8 +30,8 @@
 
 /* In looks, as in dgraft_nng_peer_tend. Connecting takes a few round trips, and perhaps a packet is repeated. An answer
  * may take longer if a large message is in flight over a slow network, so the patience doubles each time. */
-#define DIAL_LOOKS         5u
-#define PATIENCE_LOOKS_MAX 80u
+#define DIAL_LOOKS           5u
+#define MAX_WAIT_LIMIT_LOOKS 80u
 
 enum dgraft_status dgraft_nng_status(int error)
 {
@@ -245,20 +245,20 @@ void dgraft_nng_peer_tend(struct dgraft_nng_peer *peer, nng_socket socket, const
 {
     const bool here = dgraft_nng_peer_connected(peer, connections);
     if (unanswered == 0) {
-        peer->patience = DIAL_LOOKS;
+        peer->max_wait = DIAL_LOOKS;
     }
 
-    const bool silent = unanswered > peer->patience;
+    const bool silent = unanswered > peer->max_wait;
     peer->looks = here == peer->connected ? peer->looks + 1 : 0;
     peer->connected = here;
     if (peer->leaving && (here || silent || !connected(peer->earlier, connections))) {
         leave_earlier(peer);
     }
-    if (!peer->dialed || peer->looks <= (here ? peer->patience : DIAL_LOOKS) || (here && !silent)) {
+    if (!peer->dialed || peer->looks <= (here ? peer->max_wait : DIAL_LOOKS) || (here && !silent)) {
         return;
     }
-    if (here && peer->patience < PATIENCE_LOOKS_MAX) {
-        peer->patience *= 2;
+    if (here && peer->max_wait < MAX_WAIT_LIMIT_LOOKS) {
+        peer->max_wait *= 2;
     }
 
     stop_dialing(peer);

@@ -47,7 +47,7 @@ struct dgraft_nng_peer {
     nng_dialer earlier; /* connected to the previous address, where the peer runs until it has moved */
     bool connected;     /* at the last look */
     uint32_t looks;     /* since it was dialed, or `connected` changed */
-    uint32_t patience;  /* how many looks it may take to answer */
+    uint32_t max_wait;  /* how many looks it may take to answer */
     char url[DGRAFT_NNG_URL_BYTES];
 };
 

@@ -1,12 +1,12 @@
 /* A client's transport: it dials each address that it sends to (tcp.h).
  *
  * If a connection is accepted but not greeted, a balancer may have chosen a member that hangs, or a tunnel may be slow.
- * So after a wait (tcp_patience.h), the client keeps it as a *spare* while it tries others, and uses the first one that
+ * So after a wait (tcp_max_wait.h), the client keeps it as a *spare* while it tries others, and uses the first one that
  * is greeted. */
 #include "tcp_links.h"
 
 #include "min_max.h"
-#include "tcp_patience.h"
+#include "tcp_max_wait.h"
 #include "time_units.h"
 
 #include <errno.h>
@@ -26,7 +26,7 @@ struct tcp_client {
     dgraft_node_id peer_id;
     bool peer_refused; /* since the last report */
     dgraft_time_ns sent_at_ns;
-    struct tcp_patiences patiences;
+    struct tcp_max_waits max_waits;
 };
 
 static struct tcp_client *client_of(struct dgraft_transport *transport)
@@ -44,9 +44,9 @@ static struct tcp_client *owner_of(struct tcp_links *links)
     return (struct tcp_client *)(void *)((char *)links - offsetof(struct tcp_client, links));
 }
 
-static struct tcp_patience *patience_for(struct tcp_links *links, const struct dgraft_address *address)
+static struct tcp_max_wait *max_wait_for(struct tcp_links *links, const struct dgraft_address *address)
 {
-    return dgraft_tcp_patience_for(&owner_of(links)->patiences, address);
+    return dgraft_tcp_max_wait_for(&owner_of(links)->max_waits, address);
 }
 
 /* The first news of a link shows how long the other end's queue is. An idle client reads it late, so that time does not
@@ -59,7 +59,7 @@ static void learn_wait(struct tcp_links *links, const struct tcp_link *link)
 
     const dgraft_time_ns now_ns = tcp_now_ns();
     const dgraft_time_ns news_at_ns = dgraft_min(now_ns, owner_of(links)->sent_at_ns + ACTIVE_NS);
-    dgraft_tcp_patience_learn(patience_for(links, &link->address), dgraft_sub_or_zero(news_at_ns, link->opened_at_ns),
+    dgraft_tcp_max_wait_learn(max_wait_for(links, &link->address), dgraft_sub_or_zero(news_at_ns, link->opened_at_ns),
                               now_ns);
 }
 
@@ -178,16 +178,16 @@ static struct tcp_link *ensure_link(struct tcp_links *links, const struct dgraft
 {
     struct tcp_link *link = find_link(links, address);
     if (link == NULL) {
-        dgraft_tcp_patience_forget_old(patience_for(links, address), now_ns);
+        dgraft_tcp_max_wait_forget_old(max_wait_for(links, address), now_ns);
         return dial(links, address);
     }
 
     if (awaits_greeting(link)) {
-        struct tcp_patience *patience = patience_for(links, address);
-        if (dgraft_sub_or_zero(now_ns, link->opened_at_ns) <= patience->wait_ns) {
+        struct tcp_max_wait *max_wait = max_wait_for(links, address);
+        if (dgraft_sub_or_zero(now_ns, link->opened_at_ns) <= max_wait->wait_ns) {
             return link;
         }
-        dgraft_tcp_patience_double(patience);
+        dgraft_tcp_max_wait_double(max_wait);
         make_spare(links, link, now_ns);
         return dial(links, address);
     }
@@ -196,7 +196,7 @@ static struct tcp_link *ensure_link(struct tcp_links *links, const struct dgraft
         return link;
     }
     if (link->is_known) {
-        dgraft_tcp_patience_forget(patience_for(links, address));
+        dgraft_tcp_max_wait_forget(max_wait_for(links, address));
     }
     dgraft_tcp_link_drop(links, link);
     return dial(links, address);

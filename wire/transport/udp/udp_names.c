@@ -15,7 +15,7 @@
 /* Seconds until a name is looked up again, after it was found, and after it was not. */
 #define AGAIN_S      10
 #define AGAIN_SOON_S 1
-#define PATIENCE_NS  (50 * NS_PER_MS) /* how long to wait for a new name: most are found in a file */
+#define MAX_WAIT_NS  (50 * NS_PER_MS) /* how long to wait for a new name: most are found in a file */
 #define TEXT_BYTES   320u
 #define SILENT_MAX   4u /* after so many rounds without an answer, the next address is tried */
 
@@ -161,7 +161,7 @@ enum dgraft_status dgraft_udp_names_add(struct dgraft_udp_names **names, dgraft_
         return DGRAFT_STATUS_NO_MEMORY;
     }
 
-    const struct timespec until = clock_deadline(CLOCK_MONOTONIC, PATIENCE_NS);
+    const struct timespec until = clock_deadline(CLOCK_MONOTONIC, MAX_WAIT_NS);
     (void)pthread_mutex_lock(&(*names)->lock);
     struct name *name = &(*names)->of[id];
     if (strcmp(name->text, text) != 0) {

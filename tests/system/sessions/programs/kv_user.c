@@ -8,7 +8,7 @@
  * as a retry would: both must keep their outcome, although the opposite would be true by then. */
 #include <client_state.h>
 #include <dgraft/kv.h>
-#include <kv_face.h>
+#include <kv_frontend.h>
 #include <kv_request.h>
 #include <pthread.h>
 #include <stdatomic.h>

@@ -5,7 +5,7 @@
 #include <dgraft/node.h>
 #include <dgraft/replica.h>
 #include <ftw.h>
-#include <kv_face.h>
+#include <kv_frontend.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -335,7 +335,7 @@ const struct client_host world_host = {.clock = read_clock,
                                        .draw = draw_number,
                                        .open_socket = open_socket,
                                        .read_key = read_key,
-                                       .lasting_path = copy_path,
+                                       .persistent_path = copy_path,
                                        .lookup_begin = begin_lookup,
                                        .lookup_result = lookup_result,
                                        .lookup_release = release_lookup};
@@ -346,7 +346,7 @@ void world_begin(void)
     memset(&answers, 0, sizeof answers);
     world = (struct world){.members = {NULL, "10.0.0.1:7001", "10.0.0.2:7001", "10.0.0.3:7001"},
                            .names = {0, 1, 2, 3},
-                           .face = dgraft_client_kv_face(),
+                           .frontend = dgraft_client_kv_frontend(),
                            .now_ns = 1000 * SECOND,
                            .hub = dgraft_memory_hub_open(deliver, NULL)};
     for (unsigned i = 1; i < SERVERS; i++) {
@@ -371,7 +371,7 @@ void world_end(void)
 void open_client(const char *servers, dgraft_time_ns timeout_ns, enum client_mode life)
 {
     const struct client_config options = {
-        servers, world.key_file.kind != 0 ? "key" : NULL, timeout_ns, life, &world_host, world.face};
+        servers, world.key_file.kind != 0 ? "key" : NULL, timeout_ns, life, &world_host, world.frontend};
     char why[CLIENT_WHY_BYTES] = "";
     cr_assert_eq(dgraft_client_open_with(&options, &world.client, why, sizeof why), DGRAFT_OK, "%s", why);
 }

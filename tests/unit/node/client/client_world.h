@@ -4,7 +4,7 @@
 #define CLIENT_WORLD_H
 
 #include <dgraft/fragment.h>
-#include <kv_face.h>
+#include <kv_frontend.h>
 
 #define MS     UINT64_C(1000000)
 #define SECOND (1000 * MS)
@@ -48,9 +48,9 @@ struct world {
     dgraft_time_ns round_trip_ns; /* how long datagrams to the servers are under way */
     dgraft_time_ns byte_ns;       /* how long each byte to the servers occupies the link */
     dgraft_time_ns link_free_at_ns;
-    size_t sent_bytes;              /* to servers that run */
-    dgraft_time_ns answer_byte_ns;  /* how long each byte from the servers occupies their link; 0: no time */
-    const struct client_face *face; /* of the clients that are opened; at first that of kv.h */
+    size_t sent_bytes;                      /* to servers that run */
+    dgraft_time_ns answer_byte_ns;          /* how long each byte from the servers occupies their link; 0: no time */
+    const struct client_frontend *frontend; /* of the clients that are opened; at first that of kv.h */
     /* A leader calls this, unless it is NULL, and it may change the answer. It returns false if that is lost. */
     bool (*carry_out)(const struct dgraft_client_request *request, struct dgraft_client_answer *answer);
     dgraft_time_ns now_ns;

@@ -31,7 +31,7 @@ struct client_host *fake_host(void)
 struct client_engine *open_client_of(const char *servers, dgraft_time_ns timeout_ns)
 {
     const struct client_config options = {servers,      NULL,        timeout_ns,
-                                          CLIENT_BRIEF, fake_host(), dgraft_client_kv_face()};
+                                          CLIENT_BRIEF, fake_host(), dgraft_client_kv_frontend()};
     struct client_engine *client = NULL;
     char why[200] = "";
     cr_assert_eq(dgraft_client_open_with(&options, &client, why, sizeof why), DGRAFT_OK, "%s", why);

@@ -5,7 +5,7 @@
 
 #include <client_host.h>
 #include <dgraft/fragment.h>
-#include <kv_face.h>
+#include <kv_frontend.h>
 
 #define SERVERS_MAX 4
 #define MS          UINT64_C(1000000)

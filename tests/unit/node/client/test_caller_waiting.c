@@ -38,9 +38,9 @@ static bool carry_out(const struct dgraft_client_request *request, struct dgraft
 static void begin(void)
 {
     world_begin();
-    world.face = dgraft_client_caller_face();
+    world.frontend = dgraft_client_caller_frontend();
     world.carry_out = carry_out;
-    open_client(ALL, 2 * SECOND, CLIENT_LASTING);
+    open_client(ALL, 2 * SECOND, CLIENT_PERSISTENT);
 }
 
 static void end(void)

@@ -26,7 +26,7 @@ static void make_calls(uint32_t kind)
 static void open_busy(uint32_t kind, enum client_mode mode)
 {
     if (kind == CALLER_SUBMIT || kind == CALLER_QUERY) {
-        world.face = dgraft_client_caller_face();
+        world.frontend = dgraft_client_caller_frontend();
     }
     world.round_trip_ns = MS;
     open_client(ALL, 5 * SECOND, mode);
@@ -56,7 +56,7 @@ static unsigned count_copies(void)
 
 static void expect_a_quick_repair(uint32_t kind)
 {
-    open_busy(kind, CLIENT_LASTING);
+    open_busy(kind, CLIENT_PERSISTENT);
     for (unsigned lost = 1; lost <= 2; lost++) {
         const dgraft_time_ns begun_ns = world.now_ns;
         LEADER->lost_requests = lost;
@@ -79,7 +79,7 @@ Test(copies, mend_a_lost_command_of_a_caller)
 
 Test(copies, go_to_the_same_server_and_put_nothing_in_doubt)
 {
-    open_busy(CALLER_SUBMIT, CLIENT_LASTING);
+    open_busy(CALLER_SUBMIT, CLIENT_PERSISTENT);
     const size_t before = world.sent_bytes;
     begin_unanswered();
     run_for(MS);
@@ -102,7 +102,7 @@ static bool ignore_one(const struct dgraft_client_request *asked, struct dgraft_
 
 Test(copies, are_two_at_most_although_other_answers_end_the_back_off)
 {
-    open_busy(KV_GET, CLIENT_LASTING);
+    open_busy(KV_GET, CLIENT_PERSISTENT);
     world.carry_out = ignore_one;
     begin_unanswered();
     LEADER->is_stuck = false;
@@ -117,7 +117,7 @@ Test(copies, are_two_at_most_although_other_answers_end_the_back_off)
 Test(copies, share_their_back_off)
 {
     static struct client_request reads[32];
-    open_busy(KV_GET, CLIENT_LASTING);
+    open_busy(KV_GET, CLIENT_PERSISTENT);
     begin_unanswered();
     for (unsigned i = 0; i < 32; i++) {
         reads[i] = (struct client_request){
@@ -134,14 +134,14 @@ Test(copies, share_their_back_off)
 
 Test(copies, are_not_made_of_a_change_of_raftd)
 {
-    open_busy(KV_PUT, CLIENT_LASTING);
+    open_busy(KV_PUT, CLIENT_PERSISTENT);
     begin_unanswered();
     cr_assert_eq(count_copies(), 0);
 }
 
 Test(copies, are_not_made_of_an_open)
 {
-    open_busy(CALLER_QUERY, CLIENT_LASTING);
+    open_busy(CALLER_QUERY, CLIENT_PERSISTENT);
     last.kind = CALLER_SUBMIT;
     begin_unanswered();
     cr_assert_eq(count_copies(), 0);
@@ -156,7 +156,7 @@ Test(copies, are_not_made_by_raftctl)
 
 Test(copies, are_not_made_by_a_client_that_was_idle)
 {
-    open_busy(KV_GET, CLIENT_LASTING);
+    open_busy(KV_GET, CLIENT_PERSISTENT);
     run_for(160 * MS);
     begin_unanswered();
     cr_assert_eq(count_copies(), 0);
@@ -164,7 +164,7 @@ Test(copies, are_not_made_by_a_client_that_was_idle)
 
 Test(copies, are_not_made_of_a_request_in_fragments)
 {
-    open_busy(CALLER_SUBMIT, CLIENT_LASTING);
+    open_busy(CALLER_SUBMIT, CLIENT_PERSISTENT);
     last.payload = payload;
     last.payload_bytes = LARGE_BYTES;
     begin_unanswered();
@@ -173,7 +173,7 @@ Test(copies, are_not_made_of_a_request_in_fragments)
 
 Test(copies, are_not_made_over_tcp)
 {
-    open_busy(KV_GET, CLIENT_LASTING);
+    open_busy(KV_GET, CLIENT_PERSISTENT);
     begin_unanswered();
     world.client->uses_tcp = true;
     run_for(100 * MS);
@@ -193,7 +193,7 @@ static bool answer_at_length(const struct dgraft_client_request *asked, struct d
 
 Test(copies, are_not_made_while_an_answer_arrives_in_fragments)
 {
-    open_busy(KV_GET, CLIENT_LASTING);
+    open_busy(KV_GET, CLIENT_PERSISTENT);
     world.carry_out = answer_at_length;
     world.answer_byte_ns = 10000;
     begin_unanswered();
@@ -214,7 +214,7 @@ Test(copies, are_not_made_while_an_answer_arrives_in_fragments)
 
 Test(copies, are_made_beside_large_calls)
 {
-    open_busy(KV_GET, CLIENT_LASTING);
+    open_busy(KV_GET, CLIENT_PERSISTENT);
     begin_unanswered();
     run_for(MS);
     dgraft_client_servers_hear_fragment(&world.client->servers, &world.client->servers.items[0].addresses[0],
@@ -224,7 +224,7 @@ Test(copies, are_made_beside_large_calls)
 
 Test(copies, are_not_made_once_the_servers_name_has_moved)
 {
-    open_busy(KV_GET, CLIENT_LASTING);
+    open_busy(KV_GET, CLIENT_PERSISTENT);
     begin_unanswered();
     request.history.name_moved = true;
     cr_assert_eq(count_copies(), 0);
@@ -232,7 +232,7 @@ Test(copies, are_not_made_once_the_servers_name_has_moved)
 
 Test(copies, are_not_made_after_a_rejection)
 {
-    open_busy(KV_GET, CLIENT_LASTING);
+    open_busy(KV_GET, CLIENT_PERSISTENT);
     LEADER->busy_answers = 1;
     cr_assert_eq(call(KV_GET), DGRAFT_KV_DONE);
     cr_assert(last.history.rejections == 1 && last.attempt.copied_at_ns == 0);
@@ -241,7 +241,7 @@ Test(copies, are_not_made_after_a_rejection)
 /* Another call keeps the client busy meanwhile. */
 Test(copies, are_not_made_of_later_attempts)
 {
-    open_busy(KV_GET, CLIENT_LASTING);
+    open_busy(KV_GET, CLIENT_PERSISTENT);
     begin_unanswered();
     run_for(120 * MS);
     LEADER->is_stuck = false;
@@ -265,7 +265,7 @@ static bool postpone(const struct dgraft_client_request *asked, struct dgraft_cl
 
 Test(copies, are_not_made_of_a_waiting_question)
 {
-    open_busy(CALLER_QUERY, CLIENT_LASTING);
+    open_busy(CALLER_QUERY, CLIENT_PERSISTENT);
     world.carry_out = postpone;
     begin_unanswered();
     LEADER->is_stuck = false;
@@ -293,7 +293,7 @@ static enum dgraft_status count_send(struct dgraft_transport *transport, const s
 
 Test(copies, leave_singly_and_so_do_requests_for_a_while_after_a_silence)
 {
-    open_busy(KV_GET, CLIENT_LASTING);
+    open_busy(KV_GET, CLIENT_PERSISTENT);
     real_ops = world.client->socket.transport->ops;
     watched_ops = *real_ops;
     watched_ops.send = count_send;

@@ -57,7 +57,7 @@ static void open_session(void)
 {
     world_begin();
     world.carry_out = keep_sessions;
-    open_client("10.0.0.1:7001", SECOND, CLIENT_LASTING);
+    open_client("10.0.0.1:7001", SECOND, CLIENT_PERSISTENT);
     cr_assert_eq(call(KV_PUT), DGRAFT_KV_DONE);
 }
 

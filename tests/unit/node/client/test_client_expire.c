@@ -34,7 +34,7 @@ Test(expire, a_removed_node_hides_no_leader_from_a_brief_client)
 
 Test(expire, a_removed_node_hides_no_leader_from_a_lasting_client)
 {
-    expect_put_past_removed_node(CLIENT_LASTING);
+    expect_put_past_removed_node(CLIENT_PERSISTENT);
 }
 
 Test(expire, calls_no_server_the_leader_because_it_runs)

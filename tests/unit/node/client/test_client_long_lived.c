@@ -23,7 +23,7 @@ static void stop_members(void)
 
 Test(lasting, survives_its_only_server_after_a_single_call)
 {
-    open_client("10.0.0.1:7001", 2 * SECOND, CLIENT_LASTING);
+    open_client("10.0.0.1:7001", 2 * SECOND, CLIENT_PERSISTENT);
     SUCCEEDS(KV_GET);
     world.now_ns += 3600 * SECOND;
     world.servers[1].is_down = true;
@@ -35,7 +35,7 @@ Test(lasting, survives_its_only_server_after_a_single_call)
 Test(lasting, follows_more_replacements_than_it_has_room_for_servers)
 {
     static char addresses[2 * CLIENT_SERVERS_MAX][32];
-    open_client("10.0.0.1:7001", 2 * SECOND, CLIENT_LASTING);
+    open_client("10.0.0.1:7001", 2 * SECOND, CLIENT_PERSISTENT);
     for (unsigned i = 0; i < 2 * CLIENT_SERVERS_MAX; i++) {
         (void)snprintf(addresses[i], sizeof addresses[i], "10.0.1.%u:7001", i);
         world.members[2] = world.members[3] = addresses[i];
@@ -57,7 +57,7 @@ Test(lasting, loses_no_time_at_learned_addresses_that_it_cannot_reach)
     world.members[1] = "10.9.0.1:7001";
     world.members[2] = "10.9.0.2:7001";
     world.members[3] = "10.9.0.3:7001";
-    open_client(ALL, 2 * SECOND, CLIENT_LASTING);
+    open_client(ALL, 2 * SECOND, CLIENT_PERSISTENT);
     keep_reading(SECOND);
     elect(0);
     cr_assert_eq(call(KV_GET), DGRAFT_KV_NOT_DONE);
@@ -74,7 +74,7 @@ Test(lasting, prefers_a_given_address_of_the_leader)
     world.servers[4].is_down = false;
     world.servers[4].node = 2;
     world.servers[4].disk = world.servers[2].disk;
-    open_client("10.0.0.1:7001,10.0.0.4:7001", 2 * SECOND, CLIENT_LASTING);
+    open_client("10.0.0.1:7001,10.0.0.4:7001", 2 * SECOND, CLIENT_PERSISTENT);
     keep_reading(SECOND);
     world.servers[4].is_down = true;
     elect(2);
@@ -91,7 +91,7 @@ Test(lasting, prefers_a_given_address_of_the_leader)
 
 Test(lasting, leaves_a_server_that_answers_only_status_polls)
 {
-    open_client(ALL, 2 * SECOND, CLIENT_LASTING);
+    open_client(ALL, 2 * SECOND, CLIENT_PERSISTENT);
     world.servers[1].is_stuck = true;
     elect(2);
     SUCCEEDS(KV_PUT);
@@ -99,7 +99,7 @@ Test(lasting, leaves_a_server_that_answers_only_status_polls)
 
 static void give_address_to(uint64_t cluster)
 {
-    open_client(NAMES, 2 * SECOND, CLIENT_LASTING);
+    open_client(NAMES, 2 * SECOND, CLIENT_PERSISTENT);
     keep_reading(SECOND);
     world.servers[4].is_down = false;
     world.servers[4].node = 1;
@@ -123,7 +123,7 @@ Test(lasting, takes_no_answer_from_another_cluster_with_the_same_number)
 
 Test(lasting, accepts_a_leader_whose_disk_was_replaced)
 {
-    open_client(ALL, 2 * SECOND, CLIENT_LASTING);
+    open_client(ALL, 2 * SECOND, CLIENT_PERSISTENT);
     keep_reading(SECOND);
     world.servers[1].disk += 2;
     SUCCEEDS(KV_PUT);
@@ -131,7 +131,7 @@ Test(lasting, accepts_a_leader_whose_disk_was_replaced)
 
 Test(lasting, looks_names_up_again_before_it_meets_a_cluster)
 {
-    open_client("db1:7001", 2 * SECOND, CLIENT_LASTING);
+    open_client("db1:7001", 2 * SECOND, CLIENT_PERSISTENT);
     world.now_ns += 3600 * SECOND;
     world.names[1] = 2;
     elect(2);
@@ -143,7 +143,7 @@ Test(lasting, looks_names_up_again_before_it_meets_a_cluster)
 Test(lasting, uses_a_name_that_did_not_exist_when_it_was_opened)
 {
     /* The second status poll looks it up after 2.3 s, and the next attempt follows within a second. */
-    open_client("db1:7001,db4:7001", 3400 * MS, CLIENT_LASTING);
+    open_client("db1:7001,db4:7001", 3400 * MS, CLIENT_PERSISTENT);
     stop_members();
     world.names[4] = 4;
     world.servers[4].is_down = false;
@@ -174,7 +174,7 @@ Test(lasting, changes_to_a_restored_cluster_after_ten_seconds)
 {
     static const dgraft_time_ns timeouts[] = {100 * MS, 3 * SECOND, 30 * SECOND};
     for (unsigned i = 0; i < 6; i++) {
-        open_client(ALL, timeouts[i / 2], CLIENT_LASTING);
+        open_client(ALL, timeouts[i / 2], CLIENT_PERSISTENT);
         restore_at(2, i % 2 == 0 ? OTHER : OWN);
         const dgraft_time_ns time_ns = time_to_succeed();
         cr_assert(time_ns >= 10 * SECOND && time_ns < 12 * SECOND, "%u: %llu", i, (unsigned long long)time_ns);
@@ -185,7 +185,7 @@ Test(lasting, changes_to_a_restored_cluster_after_ten_seconds)
 
 Test(lasting, stays_if_only_half_of_the_given_servers_answer_for_another_cluster)
 {
-    open_client("10.0.0.1:7001,10.0.0.2:7001", 2 * SECOND, CLIENT_LASTING);
+    open_client("10.0.0.1:7001,10.0.0.2:7001", 2 * SECOND, CLIENT_PERSISTENT);
     restore_at(1, OTHER);
     start_other(3, OTHER); /* a learned one */
     cr_assert_geq(time_to_succeed(), 60 * SECOND);
@@ -195,7 +195,7 @@ Test(lasting, stays_if_only_half_of_the_given_servers_answer_for_another_cluster
 /* The name server fails just when the member moves. */
 Test(lasting, does_not_change_the_cluster_on_an_old_lookup)
 {
-    open_client("db1:7001", 2 * SECOND, CLIENT_LASTING);
+    open_client("db1:7001", 2 * SECOND, CLIENT_PERSISTENT);
     restore_at(1, OTHER);
     world.names[1] = 0;
     cr_assert_geq(time_to_succeed(), 60 * SECOND);
@@ -207,7 +207,7 @@ Test(lasting, does_not_change_the_cluster_on_an_old_lookup)
 Test(lasting, stays_while_a_member_hears_a_leader)
 {
     world.members[4] = "10.0.0.4:7001";
-    open_client(ALL, 2 * SECOND, CLIENT_LASTING);
+    open_client(ALL, 2 * SECOND, CLIENT_PERSISTENT);
     restore_at(2, OTHER);
     world.servers[3].is_down = false;
     elect(4);
@@ -218,7 +218,7 @@ Test(lasting, stays_while_a_member_hears_a_leader)
 
 Test(lasting, does_not_repeat_a_change_in_a_restored_cluster)
 {
-    open_client(ALL, 30 * SECOND, CLIENT_LASTING);
+    open_client(ALL, 30 * SECOND, CLIENT_PERSISTENT);
     SUCCEEDS(KV_PUT);
     stop_members();
     start_other(1, OTHER);
@@ -231,7 +231,7 @@ Test(lasting, does_not_repeat_a_change_in_a_restored_cluster)
 
 Test(lasting, holds_a_change_back_while_another_cluster_may_take_over)
 {
-    open_client(ALL, 4 * SECOND, CLIENT_LASTING);
+    open_client(ALL, 4 * SECOND, CLIENT_PERSISTENT);
     SUCCEEDS(KV_PUT);
     stop_members();
     start_other(1, OTHER);
@@ -243,7 +243,7 @@ Test(lasting, holds_a_change_back_while_another_cluster_may_take_over)
 
 Test(lasting, keeps_its_session_if_its_own_cluster_returns)
 {
-    open_client(ALL, 4 * SECOND, CLIENT_LASTING);
+    open_client(ALL, 4 * SECOND, CLIENT_PERSISTENT);
     SUCCEEDS(KV_PUT);
     const uint64_t session = last.session;
     stop_members();
@@ -292,7 +292,7 @@ static void open_with_key(void)
 {
     use_keys(1, 0);
     world.key_file = key_of(1);
-    open_client(ALL, 2 * SECOND, CLIENT_LASTING);
+    open_client(ALL, 2 * SECOND, CLIENT_PERSISTENT);
     keep_reading(SECOND);
 }
 
@@ -332,7 +332,7 @@ Test(lasting, forgets_the_old_key)
 Test(lasting, takes_a_new_socket_after_five_silent_seconds)
 {
     for (unsigned i = 0; i < 4; i++) {
-        open_client(ALL, i < 2 ? 100 * MS : 10 * SECOND, CLIENT_LASTING);
+        open_client(ALL, i < 2 ? 100 * MS : 10 * SECOND, CLIENT_PERSISTENT);
         keep_reading(20 * SECOND);
         world.stuck_socket = 1;
         world.stuck_server = i % 2; /* all, or only the leader */
@@ -346,7 +346,7 @@ Test(lasting, takes_a_new_socket_after_five_silent_seconds)
 
 Test(lasting, a_refused_delete_is_in_doubt_after_a_try_without_an_answer)
 {
-    open_client(ALL, 2 * SECOND, CLIENT_LASTING);
+    open_client(ALL, 2 * SECOND, CLIENT_PERSISTENT);
     SUCCEEDS(KV_PUT);
     world.servers[1].is_stuck = true;
     world.servers[2].is_refusing = true;
@@ -376,7 +376,7 @@ Test(lasting, follows_no_redirect_into_a_cluster_with_the_same_number)
 {
     for (unsigned i = 0; i < 2; i++) {
         forward_ports();
-        open_client("10.0.0.4:7001,10.0.0.5:7001", 2 * SECOND, i == 0 ? CLIENT_BRIEF : CLIENT_LASTING);
+        open_client("10.0.0.4:7001,10.0.0.5:7001", 2 * SECOND, i == 0 ? CLIENT_BRIEF : CLIENT_PERSISTENT);
         SUCCEEDS(KV_PUT);
         cr_assert(world.servers[5].puts == 1 && world.servers[6].requests == 0, "%u", i);
         world_end();
@@ -398,7 +398,7 @@ Test(lasting, follows_a_redirect_at_once_if_no_status_names_disks)
 
 Test(lasting, sends_no_change_to_a_cluster_that_came_while_it_was_idle)
 {
-    open_client(ALL, 2 * SECOND, CLIENT_LASTING);
+    open_client(ALL, 2 * SECOND, CLIENT_PERSISTENT);
     SUCCEEDS(KV_PUT);
     keep_reading(SECOND);
     world.now_ns += 20 * SECOND;
@@ -410,7 +410,7 @@ Test(lasting, sends_no_change_to_a_cluster_that_came_while_it_was_idle)
 
 Test(lasting, stays_after_two_short_outages_that_are_far_apart)
 {
-    open_client("10.0.0.1:7001", SECOND, CLIENT_LASTING);
+    open_client("10.0.0.1:7001", SECOND, CLIENT_PERSISTENT);
     restore_at(1, OTHER);
     for (unsigned i = 0; i < 2; i++) {
         cr_assert_eq(call(KV_GET), DGRAFT_KV_NOT_DONE);
@@ -422,7 +422,7 @@ Test(lasting, stays_after_two_short_outages_that_are_far_apart)
 Test(lasting, follows_a_restore_with_rare_and_short_calls)
 {
     unsigned calls = 0;
-    open_client(NAMES, 100 * MS, CLIENT_LASTING);
+    open_client(NAMES, 100 * MS, CLIENT_PERSISTENT);
     restore_at(3, OTHER);
     while (calls < 200 && call(KV_GET) != DGRAFT_KV_DONE) {
         world.now_ns += 3600 * SECOND;
@@ -434,7 +434,7 @@ Test(lasting, follows_a_restore_with_rare_and_short_calls)
 Test(lasting, follows_a_restore_although_names_have_silent_addresses)
 {
     world.second_address = 7;
-    open_client(NAMES, 2 * SECOND, CLIENT_LASTING);
+    open_client(NAMES, 2 * SECOND, CLIENT_PERSISTENT);
     restore_at(3, OTHER);
     cr_assert_lt(time_to_succeed(), 12 * SECOND);
 }
@@ -442,7 +442,7 @@ Test(lasting, follows_a_restore_although_names_have_silent_addresses)
 Test(lasting, stays_if_a_name_stands_for_both_clusters)
 {
     world.second_address = 3;
-    open_client("db1:7001", 2 * SECOND, CLIENT_LASTING);
+    open_client("db1:7001", 2 * SECOND, CLIENT_PERSISTENT);
     restore_at(1, OTHER);
     world.servers[3].is_down = false;
     elect(0);
@@ -489,7 +489,7 @@ Test(lasting, a_watch_leaves_a_stray_node_for_the_cluster_of_most_given_servers)
 /* Gives all members new disks while the client is idle. The first `replaced` of them say that they are replacements. */
 static void renew_disks(unsigned replaced)
 {
-    open_client("10.0.0.1:7001,10.0.0.6:7001,10.0.0.7:7001", 2 * SECOND, CLIENT_LASTING);
+    open_client("10.0.0.1:7001,10.0.0.6:7001,10.0.0.7:7001", 2 * SECOND, CLIENT_PERSISTENT);
     SUCCEEDS(KV_PUT);
     keep_reading(SECOND);
     world.now_ns += 20 * SECOND;
@@ -580,7 +580,7 @@ Test(lasting, ignores_a_cluster_with_the_same_number_and_other_node_ids)
     show_fingerprints();
     start_other(4, OWN);
     world.servers[4].fingerprint = 99;
-    open_client("10.0.0.1:7001,10.0.0.4:7001", 2 * SECOND, CLIENT_LASTING);
+    open_client("10.0.0.1:7001,10.0.0.4:7001", 2 * SECOND, CLIENT_PERSISTENT);
     keep_reading(SECOND);
     stop_members();
     cr_assert_neq(call(KV_PUT), DGRAFT_KV_DONE);
@@ -590,7 +590,7 @@ Test(lasting, ignores_a_cluster_with_the_same_number_and_other_node_ids)
 Test(lasting, knows_its_cluster_by_the_fingerprint_when_no_known_disk_is_left)
 {
     show_fingerprints();
-    open_client(ALL, 2 * SECOND, CLIENT_LASTING);
+    open_client(ALL, 2 * SECOND, CLIENT_PERSISTENT);
     keep_reading(SECOND);
     world.now_ns += 3600 * SECOND;
     stop_members();
@@ -603,7 +603,7 @@ Test(lasting, knows_its_cluster_by_the_fingerprint_when_no_known_disk_is_left)
 
 Test(lasting, polls_for_the_brief_status)
 {
-    open_client(ALL, 2 * SECOND, CLIENT_LASTING);
+    open_client(ALL, 2 * SECOND, CLIENT_PERSISTENT);
     keep_reading(5 * SECOND);
     cr_assert_eq(world.whole_statuses, 0);
 }
@@ -611,7 +611,7 @@ Test(lasting, polls_for_the_brief_status)
 Test(lasting, stays_if_only_one_of_the_two_addresses_of_its_name_answers_for_another_cluster)
 {
     world.second_address = 2;
-    open_client("db1:7001", 2 * SECOND, CLIENT_LASTING);
+    open_client("db1:7001", 2 * SECOND, CLIENT_PERSISTENT);
     restore_at(1, OTHER);
     cr_assert_geq(time_to_succeed(), 60 * SECOND);
 }
@@ -619,7 +619,7 @@ Test(lasting, stays_if_only_one_of_the_two_addresses_of_its_name_answers_for_ano
 Test(lasting, follows_a_restore_over_a_long_way)
 {
     for (unsigned i = 0; i < 2; i++) {
-        open_client(ALL, i == 0 ? 3 * SECOND : 100 * MS, CLIENT_LASTING);
+        open_client(ALL, i == 0 ? 3 * SECOND : 100 * MS, CLIENT_PERSISTENT);
         restore_at(3, OTHER);
         world.round_trip_ns = i == 0 ? 600 * MS : 60 * MS;
         cr_assert_lt(time_to_succeed(), 15 * SECOND, "%u", i);
@@ -630,7 +630,7 @@ Test(lasting, follows_a_restore_over_a_long_way)
 
 Test(lasting, needs_two_round_trips_for_a_change_after_a_pause)
 {
-    open_client(ALL, 2 * SECOND, CLIENT_LASTING);
+    open_client(ALL, 2 * SECOND, CLIENT_PERSISTENT);
     SUCCEEDS(KV_PUT);
     keep_reading(SECOND);
     world.round_trip_ns = 200 * MS;
@@ -646,7 +646,7 @@ Test(lasting, looks_up_the_names_of_members_only_when_it_needs_them)
 {
     world.members[2] = "db2:7001";
     world.members[3] = "db3:7001";
-    open_client("10.0.0.1:7001", 2 * SECOND, CLIENT_LASTING);
+    open_client("10.0.0.1:7001", 2 * SECOND, CLIENT_PERSISTENT);
     keep_reading(SECOND);
     cr_assert_eq(world.lookups, 0);
     world.servers[1].is_down = true;
@@ -661,7 +661,7 @@ static void put_while_acknowledged_by(unsigned index)
     struct client_request ask = {
         .kind = KV_PUT, .payload = payload, .payload_bytes = sizeof payload, .server = CLIENT_LEADER};
     const struct iovec piece = {(void *)(uintptr_t)payload, sizeof payload};
-    open_client(ALL, 8 * SECOND, CLIENT_LASTING);
+    open_client(ALL, 8 * SECOND, CLIENT_PERSISTENT);
     SUCCEEDS(KV_PUT);
     keep_reading(SECOND);
     stop_members();
@@ -714,7 +714,7 @@ Test(lasting, ignores_a_cluster_with_other_node_ids_if_only_one_of_the_two_has_a
 {
     for (unsigned i = 0; i < 2; i++) {
         world.servers[1].fingerprint = i == 0 ? 77 : 0;
-        open_client("10.0.0.1:7001,10.0.0.4:7001", 2 * SECOND, CLIENT_LASTING);
+        open_client("10.0.0.1:7001,10.0.0.4:7001", 2 * SECOND, CLIENT_PERSISTENT);
         keep_reading(SECOND);
         stop_members();
         start_other(4, OWN);
@@ -730,7 +730,7 @@ Test(lasting, checks_an_address_again_at_which_an_unknown_node_answers)
 {
     for (unsigned i = 0; i < 2; i++) {
         show_fingerprints();
-        open_client("10.0.0.1:7001", 2 * SECOND, CLIENT_LASTING);
+        open_client("10.0.0.1:7001", 2 * SECOND, CLIENT_PERSISTENT);
         keep_reading(SECOND);
         stop_members();
         start_other(1, OWN);
@@ -757,7 +757,7 @@ Test(lasting, is_not_bound_by_a_learner_that_names_a_leader_which_it_does_not_he
             start_other(server, i < 2 ? OTHER : OWN);
             world.servers[server].leader = 2;
         }
-        open_client("10.0.0.4:7001," ALL, SECOND, i % 2 == 0 ? CLIENT_LASTING : CLIENT_BRIEF);
+        open_client("10.0.0.4:7001," ALL, SECOND, i % 2 == 0 ? CLIENT_PERSISTENT : CLIENT_BRIEF);
         SUCCEEDS(KV_PUT);
         cr_assert_eq(world.servers[2].puts, 1, "%u", i);
         world_end();
@@ -767,7 +767,7 @@ Test(lasting, is_not_bound_by_a_learner_that_names_a_leader_which_it_does_not_he
 
 Test(lasting, does_not_trust_a_status_that_has_waited_in_its_socket)
 {
-    open_client("10.0.0.1:7001", 2 * SECOND, CLIENT_LASTING);
+    open_client("10.0.0.1:7001", 2 * SECOND, CLIENT_PERSISTENT);
     SUCCEEDS(KV_GET); /* the answer to the status poll that follows stays unread */
     world.now_ns += 60 * SECOND;
     start_other(1, OWN);

@@ -149,7 +149,7 @@ Test(kv_client_names, waits_for_a_name_no_longer_than_for_an_answer)
     cr_assert_not_null(strstr(why, "silent:7001"), "%s", why);
     const dgraft_time_ns begun = fake_now_ns;
     const struct client_config missing = {"missing:7001", NULL,        60000 * MS,
-                                          CLIENT_BRIEF,   fake_host(), dgraft_client_kv_face()};
+                                          CLIENT_BRIEF,   fake_host(), dgraft_client_kv_frontend()};
     cr_assert_eq(dgraft_client_open_with(&missing, &client, why, sizeof why), DGRAFT_STATUS_ADDRESS);
     cr_assert_not_null(strstr(why, "missing:7001"), "%s", why);
     cr_assert_lt(fake_now_ns - begun, 100 * MS, "a name that does not exist is reported at once");

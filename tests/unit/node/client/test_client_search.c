@@ -13,7 +13,7 @@ TestSuite(search, .init = world_begin, .fini = world_end);
 
 static void meet_leader(dgraft_time_ns timeout_ns)
 {
-    open_client(ALL, timeout_ns, CLIENT_LASTING);
+    open_client(ALL, timeout_ns, CLIENT_PERSISTENT);
     SUCCEEDS(KV_PUT);
     keep_reading(SECOND);
 }
@@ -107,7 +107,7 @@ Test(search, follows_the_leader_among_the_addresses_of_one_name)
     world.members[2] = "10.9.0.2:7001";
     world.second_address = 2;
     world.members[3] = NULL;
-    open_client("db1:7001", SECOND, CLIENT_LASTING);
+    open_client("db1:7001", SECOND, CLIENT_PERSISTENT);
     keep_reading(SECOND);
     for (unsigned i = 1; i <= 4; i++) {
         const dgraft_time_ns begun_ns = world.now_ns;
@@ -120,7 +120,7 @@ Test(search, follows_the_leader_among_the_addresses_of_one_name)
 Test(search, a_name_for_several_hosts_does_not_stand_for_a_member)
 {
     world.second_address = 2;
-    open_client("db1:7001", SECOND, CLIENT_LASTING);
+    open_client("db1:7001", SECOND, CLIENT_PERSISTENT);
     keep_reading(SECOND);
     world.second_address = 0;
     for (uint32_t node = 1; node <= 2; node++) {
@@ -188,7 +188,7 @@ Test(search, a_watch_looks_up_the_name_of_a_member_that_has_fallen_silent)
 {
     open_client(ALL, SECOND, CLIENT_WATCHING);
     cr_assert_eq(node_at(1), 2);
-    world.client->servers.patience_ns = 0;
+    world.client->servers.max_wait_ns = 0;
     world.servers[2].is_down = true;
     world.servers[4].is_down = false;
     world.servers[4].node = 2;
@@ -216,9 +216,9 @@ Test(search, each_lost_datagram_costs_less_than_200_ms)
 
 Test(search, a_lost_datagram_costs_no_more_if_the_followers_take_no_calls)
 {
-    world.face = dgraft_client_caller_face();
+    world.frontend = dgraft_client_caller_frontend();
     world.servers[2].declines = world.servers[3].declines = true;
-    open_client(ALL, 10 * SECOND, CLIENT_LASTING);
+    open_client(ALL, 10 * SECOND, CLIENT_PERSISTENT);
     SUCCEEDS(CALLER_QUERY);
     for (unsigned i = 0; i < 3; i++) {
         const dgraft_time_ns begun_ns = world.now_ns;

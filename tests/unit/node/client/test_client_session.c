@@ -25,7 +25,7 @@ static struct {
 
 static bool keep_sessions(const struct dgraft_client_request *request, struct dgraft_client_answer *answer)
 {
-    if (request->kind == world.face->open_kind) {
+    if (request->kind == world.frontend->open_kind) {
         answer->index = ++leader.opened;
         cr_assert_lt(leader.opened, SESSIONS);
         leader.sessions[leader.opened].is_open = true;
@@ -36,7 +36,7 @@ static bool keep_sessions(const struct dgraft_client_request *request, struct dg
     }
     cr_assert_lt(request->client, SESSIONS);
     const uint64_t bit = UINT64_C(1) << request->sequence % 64;
-    if (request->kind == world.face->close_kind) {
+    if (request->kind == world.frontend->close_kind) {
         leader.sessions[request->client].is_open = false;
         leader.closed++;
         return true;
@@ -58,7 +58,7 @@ static void begin_leader(void)
 {
     world_begin();
     memset(&leader, 0, sizeof leader);
-    world.face = dgraft_client_caller_face();
+    world.frontend = dgraft_client_caller_frontend();
     world.carry_out = keep_sessions;
 }
 
@@ -93,7 +93,7 @@ static enum client_outcome_state submit(void)
 /* Opens a caller, whose first command opens a session. */
 static void open_caller(void)
 {
-    open_client(ALL, 2 * SECOND, CLIENT_LASTING);
+    open_client(ALL, 2 * SECOND, CLIENT_PERSISTENT);
     cr_assert_eq(submit(), CLIENT_DONE);
 }
 
@@ -211,8 +211,8 @@ Test(session, fifty_slow_callers_keep_fifty_sessions)
 
 Test(session, of_a_kv_client_outlasts_a_pause)
 {
-    world.face = dgraft_client_kv_face();
-    open_client(ALL, 2 * SECOND, CLIENT_LASTING);
+    world.frontend = dgraft_client_kv_frontend();
+    open_client(ALL, 2 * SECOND, CLIENT_PERSISTENT);
     cr_assert_eq(call(KV_PUT), DGRAFT_KV_DONE);
     world.now_ns += 10 * IDLE_NS;
     cr_assert_eq(call(KV_PUT), DGRAFT_KV_DONE);

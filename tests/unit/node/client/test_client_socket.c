@@ -41,9 +41,9 @@ TestSuite(large_answers, .init = begin_slow_link, .fini = world_end);
 
 static void open_caller(void)
 {
-    world.face = dgraft_client_caller_face();
+    world.frontend = dgraft_client_caller_frontend();
     question_kind = CALLER_QUERY;
-    open_client(ALL, TIMEOUT_NS, CLIENT_LASTING);
+    open_client(ALL, TIMEOUT_NS, CLIENT_PERSISTENT);
 }
 
 static void ask(struct client_request *request, const uint8_t *question, dgraft_time_ns timeout_ns)
@@ -104,7 +104,7 @@ Test(large_answers, a_caller_is_answered_after_a_rush)
 
 Test(large_answers, a_kv_client_is_answered_after_a_rush)
 {
-    open_client(ALL, TIMEOUT_NS, CLIENT_LASTING);
+    open_client(ALL, TIMEOUT_NS, CLIENT_PERSISTENT);
     expect_an_answer_after_a_rush();
 }
 
@@ -140,7 +140,7 @@ Test(large_answers, short_calls_of_a_caller_do_not_fail_a_slow_one)
 
 Test(large_answers, short_calls_of_a_kv_client_do_not_fail_a_slow_one)
 {
-    open_client(ALL, TIMEOUT_NS, CLIENT_LASTING);
+    open_client(ALL, TIMEOUT_NS, CLIENT_PERSISTENT);
     expect_answers_beside_short_calls();
 }
 

@@ -46,7 +46,7 @@ Test(invariants, of_each_module_are_checked)
     EXPECT_NOTICED(applier.apply_limit, 1);
     EXPECT_NOTICED(quarantine.stage, QUARANTINE_KEEPS);
     EXPECT_NOTICED(quarantine.suspects.last, 1);
-    EXPECT_NOTICED(assessor.stop.resume_at_ns, 1);
+    EXPECT_NOTICED(health_tracker.stop.resume_at_ns, 1);
 
     lone.driver->snapshotter.making.snapshot.position.index = lone.driver->applier.applied + 1;
     EXPECT_NOTICED(snapshotter.making.next, MAKE_BEGIN);

@@ -17,12 +17,12 @@ struct facts {
 
 typedef void story(struct facts *facts, int second);
 
-static struct member_patience patience;
+static struct member_max_wait max_wait;
 static struct member_progress progress;
 
 static void use_defaults(void)
 {
-    patience = (struct member_patience){.idle_ns = 30 * NS_PER_S, .busy_ns = 600 * NS_PER_S};
+    max_wait = (struct member_max_wait){.idle_ns = 30 * NS_PER_S, .busy_ns = 600 * NS_PER_S};
 }
 
 TestSuite(member_progress, .init = use_defaults);
@@ -52,7 +52,7 @@ static int gives_up_at(struct facts facts, story *change)
             change(&facts, second);
         }
         note_facts(&facts, now_ns);
-        if (member_progress_overdue(&progress, patience, now_ns) != 0) {
+        if (member_progress_overdue(&progress, max_wait, now_ns) != 0) {
             return second;
         }
     }
@@ -93,7 +93,7 @@ Test(member_progress, a_node_that_does_no_work_gets_the_shorter_limit)
 
 Test(member_progress, a_timeout_limits_the_time_without_progress)
 {
-    patience.idle_ns = patience.busy_ns = 5 * NS_PER_S;
+    max_wait.idle_ns = max_wait.busy_ns = 5 * NS_PER_S;
     cr_assert_eq(gives_up_at((struct facts){.cause = "disk_hangs"}, NULL), 5);
     cr_assert_gt(gives_up_at(verifying, NULL), 2000);
 }

@@ -2,7 +2,7 @@
 #include <value_file.h>
 
 #include <criterion/criterion.h>
-#include <kv_face.h>
+#include <kv_frontend.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

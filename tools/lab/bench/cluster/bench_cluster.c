@@ -16,8 +16,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define START_PATIENCE_S 20 /* until all processes are ready and one leads */
-#define LOAD_PATIENCE_S  20 /* in addition to the load's own time */
+#define START_MAX_WAIT_S 20 /* until all processes are ready and one leads */
+#define LOAD_MAX_WAIT_S  20 /* in addition to the load's own time */
 #define SPARES_A_SECOND  10 /* how many a slow disk prepares for each of three nodes */
 #define SPARES_SUSTAINED 4u /* as many as raftd prepares */
 #define SEGMENT_BYTES    (UINT64_C(8) * 1024 * 1024)
@@ -100,10 +100,10 @@ static uint32_t spares_for(const struct bench_settings *settings, const struct b
 }
 
 /* Waits until all processes are ready and one leads. Returns that one's number; -1 if it fails. */
-static int await_leader(const struct bench_process *processes, uint32_t nodes, unsigned patience_s,
+static int await_leader(const struct bench_process *processes, uint32_t nodes, unsigned max_wait_s,
                         const volatile sig_atomic_t *stop, struct dgraft_why *why)
 {
-    uint64_t until = bench_now_ns() + patience_s * NS_PER_S;
+    uint64_t until = bench_now_ns() + max_wait_s * NS_PER_S;
     unsigned ready = 0;
     int leader = -1;
 
@@ -126,7 +126,7 @@ static int await_leader(const struct bench_process *processes, uint32_t nodes, u
         }
     }
 
-    (void)snprintf(why->text, sizeof why->text, "no node led within %u s", patience_s);
+    (void)snprintf(why->text, sizeof why->text, "no node led within %u s", max_wait_s);
     return -1;
 }
 
@@ -134,7 +134,7 @@ static bool await_result(const struct bench_cluster *cluster, uint64_t load_ns, 
                          struct dgraft_why *why)
 {
     const struct bench_settings *settings = cluster->settings;
-    uint64_t until = bench_now_ns() + load_ns + LOAD_PATIENCE_S * NS_PER_S;
+    uint64_t until = bench_now_ns() + load_ns + LOAD_MAX_WAIT_S * NS_PER_S;
     while (!*cluster->stop && bench_now_ns() < until) {
         struct bench_message message;
         int from = bench_process_wait(cluster->processes, LOOK_MS, &message);
@@ -151,7 +151,7 @@ static bool await_result(const struct bench_cluster *cluster, uint64_t load_ns, 
         }
     }
 
-    (void)snprintf(why->text, sizeof why->text, "no result came within %d s of the load's end", LOAD_PATIENCE_S);
+    (void)snprintf(why->text, sizeof why->text, "no result came within %d s of the load's end", LOAD_MAX_WAIT_S);
     return false;
 }
 
@@ -201,14 +201,14 @@ static bool start_processes(struct bench_cluster *cluster, struct dgraft_why *wh
 {
     const struct bench_settings *settings = cluster->settings;
     const unsigned load_s = (unsigned)((settings->warm_ns + settings->measure_ns) / NS_PER_S) + 1;
-    const unsigned patience_s = START_PATIENCE_S + cluster->setups[0].spares / SPARES_A_SECOND;
-    const unsigned deadline_s = cluster->loads * (patience_s + LOAD_PATIENCE_S) + load_s;
+    const unsigned max_wait_s = START_MAX_WAIT_S + cluster->setups[0].spares / SPARES_A_SECOND;
+    const unsigned deadline_s = cluster->loads * (max_wait_s + LOAD_MAX_WAIT_S) + load_s;
     for (unsigned i = 0; i < settings->nodes; i++) {
         if (!bench_process_start(&cluster->processes[i], &cluster->setups[i], deadline_s, why)) {
             return false;
         }
     }
-    cluster->leader = await_leader(cluster->processes, settings->nodes, patience_s, cluster->stop, why);
+    cluster->leader = await_leader(cluster->processes, settings->nodes, max_wait_s, cluster->stop, why);
     return cluster->leader >= 0;
 }
 

@@ -54,7 +54,7 @@ struct sockaddr_in bench_floor_address(uint16_t port)
         .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
 }
 
-int bench_floor_socket(uint16_t port, struct timeval patience)
+int bench_floor_socket(uint16_t port, struct timeval max_wait)
 {
     struct sockaddr_in self = bench_floor_address(port);
     int size = FLOOR_SOCKET_BUFFER;
@@ -68,7 +68,7 @@ int bench_floor_socket(uint16_t port, struct timeval patience)
     (void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof size);
     (void)setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &size, sizeof size);
     (void)setsockopt(fd, IPPROTO_UDP, UDP_GRO, &on, sizeof on);
-    (void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+    (void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &max_wait, sizeof max_wait);
     if (bind(fd, (struct sockaddr *)&self, sizeof self) != 0) {
         (void)close(fd);
         return -1;

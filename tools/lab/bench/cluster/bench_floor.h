@@ -47,7 +47,7 @@ bool bench_floor_file_write(struct floor_file *file, const struct iovec *pieces,
 struct sockaddr_in bench_floor_address(uint16_t port);
 
 /* Opens a UDP socket that waits this long for a datagram. Returns -1 on failure. */
-int bench_floor_socket(uint16_t port, struct timeval patience);
+int bench_floor_socket(uint16_t port, struct timeval max_wait);
 
 /* Buffers for datagrams that arrive together. */
 struct floor_inbox {

@@ -19,7 +19,7 @@
 #include <time.h>
 
 #define LOOK_MS    5  /* how often a node checks whether it leads */
-#define PATIENCE_S 10 /* a longer wait for an answer is a failure */
+#define MAX_WAIT_S 10 /* a longer wait for an answer is a failure */
 
 /* raftd makes a snapshot after this much log. */
 #define SNAPSHOT_LOG_BYTES (UINT64_C(64) * 1024 * 1024)
@@ -135,7 +135,7 @@ static struct bench_counts difference(const struct bench_counts *before, const s
 /* Returns whether all proposals ended in time. */
 static bool wait_for_rest(struct load *load)
 {
-    const struct timespec until = clock_deadline(CLOCK_REALTIME, PATIENCE_S * NS_PER_S);
+    const struct timespec until = clock_deadline(CLOCK_REALTIME, MAX_WAIT_S * NS_PER_S);
     while (sem_timedwait(&load->rested, &until) != 0) {
         if (errno != EINTR) {
             return false;
@@ -192,7 +192,7 @@ static bool run_load(struct dgraft_node *node, const struct bench_order *order)
     bench_sleep_until(begin_ns + order->measure_ns);
     count_node(node, &after);
     if (!wait_for_rest(&load)) {
-        bench_child_notify_failed("commands went unanswered for %u s", PATIENCE_S);
+        bench_child_notify_failed("commands went unanswered for %u s", MAX_WAIT_S);
         return false;
     }
     if (load.failed > 0) {

@@ -14,7 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define STOP_PATIENCE_MS 5000
+#define STOP_MAX_WAIT_MS 5000
 #define STOP_LOOK_MS     5
 
 const char *bench_side_name(enum bench_side side)
@@ -127,7 +127,7 @@ void bench_process_stop(struct bench_process *process)
     (void)bench_process_order(process, &quit);
     (void)close(process->control);
     for (int waited = 0; waitpid(process->pid, NULL, WNOHANG) == 0; waited += STOP_LOOK_MS) {
-        if (waited > STOP_PATIENCE_MS) {
+        if (waited > STOP_MAX_WAIT_MS) {
             (void)kill(process->pid, SIGKILL);
             (void)waitpid(process->pid, NULL, 0);
             break;

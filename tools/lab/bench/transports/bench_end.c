@@ -78,7 +78,7 @@ static enum dgraft_status transport_open(struct bench_end *end, struct dgraft_wh
         break;
     }
 
-    if (status == DGRAFT_OK && setup->dress == BENCH_SEALED) {
+    if (status == DGRAFT_OK && setup->layer == BENCH_SEALED) {
         status = dgraft_sealed_open(end->transport, &seal, &end->transport);
     }
 
@@ -142,7 +142,7 @@ bool bench_end_open(const struct bench_end_setup *setup, struct bench_end *end, 
         (void)snprintf(why->text, sizeof why->text, "out of memory");
         return false;
     }
-    if (setup->dress == BENCH_BARE) {
+    if (setup->layer == BENCH_BARE) {
         return setup->kind == BENCH_TRANSPORT_UDP ? bench_end_open_udp(end, why) : bench_end_open_nng(end, why);
     }
 

@@ -18,11 +18,11 @@ enum bench_transport {
 };
 
 /* What is measured: plain sockets of the same kind, the transport, or the transport with a key. */
-enum bench_dress { BENCH_BARE = 0, BENCH_PLAIN = 1, BENCH_SEALED = 2, BENCH_DRESS_COUNT = 3 };
+enum bench_layer { BENCH_BARE = 0, BENCH_PLAIN = 1, BENCH_SEALED = 2, BENCH_LAYER_COUNT = 3 };
 
 struct bench_end_setup {
     enum bench_transport kind;
-    enum bench_dress dress;
+    enum bench_layer layer;
     unsigned self; /* 1: asks or sends; 2: answers or receives */
     char addresses[2][32];
     size_t bytes;

@@ -19,7 +19,7 @@
 
 #define CONNECT_NS      (10 * NS_PER_S)
 #define SETTLE_NS       (50 * NS_PER_MS)
-#define PATIENCE_NS     (20 * NS_PER_S)
+#define MAX_WAIT_NS     (20 * NS_PER_S)
 #define ACK_BYTES       8u
 #define WINDOW          256u
 #define WINDOW_BYTES    2000000u /* a socket's buffer certainly holds this much */
@@ -93,11 +93,11 @@ struct result {
 };
 
 /* Measures in a process of its own, in which no library has started threads yet, so that it can be forked again. */
-static void measure(const struct bench_transport_row *row, enum bench_dress dress, uint64_t measure_ns,
+static void measure(const struct bench_transport_row *row, enum bench_layer layer, uint64_t measure_ns,
                     struct result *result)
 {
     struct bench_sizes sizes = bench_sizes_around((uint32_t)row->bytes, row->spread_percent, 0);
-    struct bench_end_setup setup = {.kind = row->kind, .dress = dress, .self = 1, .bytes = sizes.most};
+    struct bench_end_setup setup = {.kind = row->kind, .layer = layer, .self = 1, .bytes = sizes.most};
     struct bench_end end;
     const int number = (int)getpid();
     if (row->kind != BENCH_TRANSPORT_UDP) {
@@ -133,7 +133,7 @@ static void measure(const struct bench_transport_row *row, enum bench_dress dres
     result->done = true;
 }
 
-bool bench_transport_measure(const struct bench_transport_row *row, enum bench_dress dress, uint64_t measure_ns,
+bool bench_transport_measure(const struct bench_transport_row *row, enum bench_layer layer, uint64_t measure_ns,
                              double *per_s, struct dgraft_why *why)
 {
     struct result result = {.done = false};
@@ -146,14 +146,14 @@ bool bench_transport_measure(const struct bench_transport_row *row, enum bench_d
     const pid_t child = fork();
     if (child == 0) {
         (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
-        measure(row, dress, measure_ns, &result);
+        measure(row, layer, measure_ns, &result);
         const ssize_t written = write(ends[1], &result, sizeof result);
         _exit(written == sizeof result ? EXIT_SUCCESS : EXIT_FAILURE);
     }
 
     struct pollfd ready = {.fd = ends[0], .events = POLLIN};
     (void)close(ends[1]);
-    const bool heard = child > 0 && poll(&ready, 1, (int)((measure_ns * 2 + PATIENCE_NS) / 1000000)) == 1 &&
+    const bool heard = child > 0 && poll(&ready, 1, (int)((measure_ns * 2 + MAX_WAIT_NS) / 1000000)) == 1 &&
                        read(ends[0], &result, sizeof result) == sizeof result;
     (void)close(ends[0]);
     if (child > 0) {

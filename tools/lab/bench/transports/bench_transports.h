@@ -11,11 +11,11 @@ struct bench_transport_row {
     size_t bytes;
     uint32_t spread_percent;
     unsigned outstanding; /* 1: round trips; otherwise messages one way */
-    double per_s[BENCH_DRESS_COUNT][BENCH_ROUNDS_MAX];
+    double per_s[BENCH_LAYER_COUNT][BENCH_ROUNDS_MAX];
 };
 
 /* Measures one side of a row in messages per second. Returns false and a sentence in `why` on failure. */
-bool bench_transport_measure(const struct bench_transport_row *row, enum bench_dress dress, uint64_t measure_ns,
+bool bench_transport_measure(const struct bench_transport_row *row, enum bench_layer layer, uint64_t measure_ns,
                              double *per_s, struct dgraft_why *why);
 
 /* Fills in the default rows, at most BENCH_TRANSPORT_ROWS. Returns how many. */

@@ -9,17 +9,17 @@
 #include <string.h>
 
 static const char *const transports[] = {"udp", "bus", "survey"};
-static const char *const dresses[] = {"bare", "plain", "sealed"};
+static const char *const layers[] = {"bare", "plain", "sealed"};
 
 /* Returns the median of the rounds: of the rates, or of their ratios to those of `against` in the same round, unless
- * that is BENCH_DRESS_COUNT. */
-static double median(const struct bench_transport_row *row, enum bench_dress dress, enum bench_dress against,
+ * that is BENCH_LAYER_COUNT. */
+static double median(const struct bench_transport_row *row, enum bench_layer layer, enum bench_layer against,
                      uint32_t rounds)
 {
     double values[BENCH_ROUNDS_MAX] = {0};
     for (uint32_t i = 0; i < rounds; i++) {
-        const double other = against == BENCH_DRESS_COUNT ? 1.0 : row->per_s[against][i];
-        values[i] = other > 0.0 ? row->per_s[dress][i] / other : 0.0;
+        const double other = against == BENCH_LAYER_COUNT ? 1.0 : row->per_s[against][i];
+        values[i] = other > 0.0 ? row->per_s[layer][i] / other : 0.0;
     }
     return bench_median(values, rounds);
 }
@@ -33,9 +33,9 @@ void bench_transport_report_text(const struct bench_transport_row *rows, uint32_
         const struct bench_transport_row *row = &rows[i];
         (void)printf("%-9s %-10s %9u %7zu %5u%% %11.0f %11.0f %11.0f %14.2f %11.2f %16.2f\n", transports[row->kind],
                      row->outstanding == 1 ? "there+back" : "one way", row->outstanding, row->bytes,
-                     row->spread_percent, median(row, BENCH_BARE, BENCH_DRESS_COUNT, rounds),
-                     median(row, BENCH_PLAIN, BENCH_DRESS_COUNT, rounds),
-                     median(row, BENCH_SEALED, BENCH_DRESS_COUNT, rounds), median(row, BENCH_PLAIN, BENCH_BARE, rounds),
+                     row->spread_percent, median(row, BENCH_BARE, BENCH_LAYER_COUNT, rounds),
+                     median(row, BENCH_PLAIN, BENCH_LAYER_COUNT, rounds),
+                     median(row, BENCH_SEALED, BENCH_LAYER_COUNT, rounds), median(row, BENCH_PLAIN, BENCH_BARE, rounds),
                      median(row, BENCH_SEALED, BENCH_BARE, rounds), median(row, BENCH_SEALED, BENCH_PLAIN, rounds));
     }
 }
@@ -46,12 +46,12 @@ bool bench_transport_report_json(const struct bench_transport_row *rows, uint32_
     for (uint32_t i = 0; i < count; i++) {
         json_t *row = json_pack("{s:s, s:i, s:i}", "carrier", transports[rows[i].kind], "outstanding",
                                 (int)rows[i].outstanding, "bytes", (int)rows[i].bytes);
-        for (unsigned dress = 0; dress < BENCH_DRESS_COUNT; dress++) {
+        for (unsigned layer = 0; layer < BENCH_LAYER_COUNT; layer++) {
             json_t *values = json_array();
             for (uint32_t round = 0; round < rounds; round++) {
-                (void)json_array_append_new(values, json_real(rows[i].per_s[dress][round]));
+                (void)json_array_append_new(values, json_real(rows[i].per_s[layer][round]));
             }
-            (void)json_object_set_new(row, dresses[dress], values);
+            (void)json_object_set_new(row, layers[layer], values);
         }
         (void)json_object_set_new(row, "spread_percent", json_integer(rows[i].spread_percent));
         (void)json_array_append_new(list, row);

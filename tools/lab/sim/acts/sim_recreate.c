@@ -20,7 +20,7 @@
 #define REMEMBERED_TIMEOUTS 12u
 
 /* The operator gives up the old cluster after this time without a leader. */
-#define PATIENCE_TIMEOUTS 10u
+#define MAX_WAIT_TIMEOUTS 10u
 
 /* Returns whether the nodes of a set could commit anything, with a membership that one of them knows. */
 static bool decides(const struct dgraft_membership *membership, dgraft_node_set set)
@@ -156,7 +156,7 @@ void sim_recreate(struct sim_run *run)
 
 void sim_give_up_old(struct sim_run *run, bool led, uint64_t since_ns)
 {
-    const bool patient = run->now_ns < since_ns + PATIENCE_TIMEOUTS * run->election_timeout_ns;
+    const bool patient = run->now_ns < since_ns + MAX_WAIT_TIMEOUTS * run->election_timeout_ns;
     for (dgraft_node_id id = 1; id <= run->plan.nodes && (led || !patient); id++) {
         struct sim_node *node = &run->nodes[id];
         if (node->check == &run->check) {

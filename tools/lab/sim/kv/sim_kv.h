@@ -18,7 +18,7 @@
 #include "sim_run.h"
 #include "time_units.h"
 
-#include <kv_face.h>
+#include <kv_frontend.h>
 #include <kv_service.h>
 
 #define SIM_KV_RESTORE_NS (10 * NS_PER_S) /* clients keep their cluster for so long */

@@ -119,10 +119,10 @@ bool sim_kv_client_open(struct sim_kv *world, struct sim_kv_client *client)
                                      .due_ns = UINT64_MAX};
     list_given(world, list, sizeof list);
     const struct client_config options = {.servers = list,
-                                          .face = dgraft_client_kv_face(),
+                                          .frontend = dgraft_client_kv_frontend(),
                                           .key_file = world->key_file.kind != 0 ? "client.key" : NULL,
                                           .timeout_ns = timeouts_ms[sim_random_below(world->random, 3)] * NS_PER_MS,
-                                          .mode = CLIENT_LASTING,
+                                          .mode = CLIENT_PERSISTENT,
                                           .host = &client->host};
     if (dgraft_client_open_with(&options, &client->client, why, sizeof why) != DGRAFT_OK) {
         return sim_check_fail(&world->run->check, "kv: a client does not open: %s", why);

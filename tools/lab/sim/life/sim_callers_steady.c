@@ -21,7 +21,7 @@ struct sim_steady_caller {
     struct client_queue queue;
     uint32_t queries; /* this and the next are per million calls */
     uint32_t cancels;
-    uint64_t patience_ns;         /* after which such a call is cancelled */
+    uint64_t max_wait_ns;         /* after which such a call is cancelled */
     struct client_link to_cancel; /* oldest first */
     bool retries;
     bool loses_requests; /* in the outage; otherwise only the answers are lost */
@@ -89,7 +89,7 @@ static void cancel_overdue_calls(struct sim_steady_caller *caller, uint64_t now_
 {
     while (!client_list_is_empty(&caller->to_cancel)) {
         struct steady_call *oldest = CLIENT_OWNER(caller->to_cancel.next, struct steady_call, cancel_link);
-        if (now_ns < oldest->call.begun_ns + caller->patience_ns) {
+        if (now_ns < oldest->call.begun_ns + caller->max_wait_ns) {
             return;
         }
         client_list_remove(&oldest->cancel_link);
@@ -145,7 +145,7 @@ bool sim_callers_survive_steady_load(struct sim_callers_client *client)
     caller.steady.sheds_load = world->callers->block == 0; /* each new session takes a round trip */
     caller.queries = sim_random_chance(world->random, SIM_PERCENT(50)) ? SIM_PERCENT(30) : 0;
     caller.cancels = sim_random_chance(world->random, SIM_PERCENT(50)) ? SIM_PERCENT(60) : 0;
-    caller.patience_ns = sim_life_draw_ms(world, 1200, 1900);
+    caller.max_wait_ns = sim_life_draw_ms(world, 1200, 1900);
     caller.retries = caller.cancels == 0 || sim_random_chance(world->random, SIM_PERCENT(50));
     caller.loses_requests = sim_random_chance(world->random, SIM_PERCENT(50));
     client_list_init(&caller.to_cancel);

@@ -7,7 +7,7 @@
 #include <driver_private.h>
 
 #define AHEAD_MAX   60u               /* commands: a second or two, if nothing is wrong */
-#define PATIENCE_NS (30 * NS_PER_S)   /* outlasts the faults */
+#define MAX_WAIT_NS (30 * NS_PER_S)   /* outlasts the faults */
 #define LATE_NS     (4 * NS_PER_S)    /* a repetition, and a search that begins with the longest waits */
 #define PROMPT_NS   (200 * NS_PER_MS) /* far below the time between repetitions, and between idle rounds */
 
@@ -18,7 +18,7 @@ void sim_callers_draw_waiter(const struct sim_callers_client *client, struct sim
     call->size += SIM_CALLERS_WANTED_BYTES;
     call->size = (uint32_t)dgraft_min(call->size, SIM_CALLERS_COMMAND_BYTES_MAX);
     if (!client->is_old) {
-        call->timeout_ns = sim_random_chance(random, SIM_PERCENT(70)) ? PATIENCE_NS : client->timeout_ns;
+        call->timeout_ns = sim_random_chance(random, SIM_PERCENT(70)) ? MAX_WAIT_NS : client->timeout_ns;
     }
 }
 

@@ -10,7 +10,7 @@
 #include "sim_stored.h"
 
 #define STEP_NS       (5 * NS_PER_MS)
-#define PATIENCE_NS   (20 * NS_PER_S)
+#define MAX_WAIT_NS   (20 * NS_PER_S)
 #define TIMEOUT_MS    1000u
 #define COMMIT_BYTES  SIM_STORED_COMMAND_BYTES_MAX
 #define SMALL_BYTES   8u
@@ -129,7 +129,7 @@ static bool is_stranded(struct sim_stored_member *member)
 static bool demand_command(struct sim_stored_member *member, uint32_t bytes, const char *rule)
 {
     struct sim_stored_world *world = member->world;
-    for (const uint64_t until_ns = world->now_ns + PATIENCE_NS; world->now_ns < until_ns;) {
+    for (const uint64_t until_ns = world->now_ns + MAX_WAIT_NS; world->now_ns < until_ns;) {
         for (struct sim_stored_member *other = &world->members[1]; other <= world->last; other++) {
             sim_stored_start(other);
         }

@@ -2,8 +2,8 @@
 
 #include "only_voter.h"
 #include "replica_bookmark.h"
-#include "sql_beside.h"
 #include "sql_search.h"
+#include "sql_sibling.h"
 #include "sql_transaction.h"
 
 #include <errno.h>
@@ -122,7 +122,7 @@ static int protect_file(const char *path, struct sql_machine *machine, const cha
     const char *directory = machine->directory;
     const bool is_old = strcmp(name, SQL_OLD_DATA_NAME) == 0;
     uint64_t entry = 0;
-    const struct sql_counter counter = sql_beside_counter(directory, name);
+    const struct sql_counter counter = sql_sibling_counter(directory, name);
     if (counter.error != 0) {
         return counter.error == ENOENT ? 0 : counter.error;
     }
@@ -156,8 +156,8 @@ static bool is_refused(const char *directory)
  * start will be refused. */
 static int choose_file(const char *path, const char *directory)
 {
-    const struct sql_counter old = sql_beside_counter(directory, SQL_OLD_DATA_NAME);
-    const struct sql_counter counter = sql_beside_counter(directory, SQL_DATA_NAME);
+    const struct sql_counter old = sql_sibling_counter(directory, SQL_OLD_DATA_NAME);
+    const struct sql_counter counter = sql_sibling_counter(directory, SQL_DATA_NAME);
     const int error = old.error != 0 ? old.error : counter.error;
     if (error != 0 || (counter.value == 0 && !counter.is_damaged)) {
         return error == ENOENT ? 0 : error;
@@ -181,8 +181,8 @@ static int choose_file(const char *path, const char *directory)
 int sql_ahead_protect(const char *path, struct sql_machine *machine, bool has_log, struct sql_last_commit *last)
 {
     const char *directory = machine->directory;
-    const bool is_old_first = lead(sql_beside_counter(directory, SQL_DATA_NAME).value,
-                                   sql_beside_counter(directory, SQL_OLD_DATA_NAME).value) > 0;
+    const bool is_old_first = lead(sql_sibling_counter(directory, SQL_DATA_NAME).value,
+                                   sql_sibling_counter(directory, SQL_OLD_DATA_NAME).value) > 0;
     const char *const names[] = {is_old_first ? SQL_OLD_DATA_NAME : SQL_DATA_NAME,
                                  is_old_first ? SQL_DATA_NAME : SQL_OLD_DATA_NAME};
     int error = 0;
@@ -209,8 +209,8 @@ int sql_ahead_give_up(const char *path, const char *directory, const char *file)
 
 bool sql_ahead_settle(const char *path, const char *directory)
 {
-    const struct sql_counter old = sql_beside_counter(directory, SQL_OLD_DATA_NAME);
-    const struct sql_counter counter = sql_beside_counter(directory, SQL_DATA_NAME);
+    const struct sql_counter old = sql_sibling_counter(directory, SQL_OLD_DATA_NAME);
+    const struct sql_counter counter = sql_sibling_counter(directory, SQL_DATA_NAME);
     const uint32_t lost = lead(old.value, counter.value);
     struct sql_why cause;
     if (old.error != 0 || counter.error != 0 || counter.is_damaged) {
@@ -233,7 +233,7 @@ bool sql_ahead_settle(const char *path, const char *directory)
 
 void sql_ahead_free_room(const char *directory, const uint8_t *first)
 {
-    const struct sql_counter old = sql_beside_counter(directory, SQL_OLD_DATA_NAME);
+    const struct sql_counter old = sql_sibling_counter(directory, SQL_OLD_DATA_NAME);
     if (old.value != 0 && !old.is_damaged && sql_header_counter(first) - old.value <= INT32_MAX) {
         (void)sql_directory_remove(directory, SQL_OLD_DATA_NAME);
     }

@@ -1,0 +1,66 @@
+/* Acts on what the assessor finds (health_tracker.h): tells the core when this node is unfit to lead, or must stop. */
+#include "driver_top.h"
+
+static void step_poisoned(struct dgraft_driver *driver)
+{
+    struct dgraft_event event = {.kind = DGRAFT_EVENT_POISONED};
+    dgraft_driver_step(driver, &event);
+    dgraft_proposals_give_up_after(&driver->requests, driver->log.durable);
+}
+
+void dgraft_driver_poison(struct dgraft_driver *driver, const struct dgraft_why *why)
+{
+    if (dgraft_health_tracker_poison(&driver->health_tracker, why)) {
+        step_poisoned(driver);
+    }
+}
+
+void dgraft_driver_lose_files(struct dgraft_driver *driver, const struct dgraft_why *why)
+{
+    if (dgraft_health_tracker_lose_files(&driver->health_tracker, why)) {
+        step_poisoned(driver);
+    }
+}
+
+void dgraft_driver_watch_fitness(struct dgraft_driver *driver)
+{
+    struct dgraft_why why;
+    struct dgraft_event event;
+    if (dgraft_health_tracker_finds_deletion(&driver->health_tracker, &why)) {
+        dgraft_driver_lose_files(driver, &why);
+    }
+    if (dgraft_health_tracker_disk_event(&driver->health_tracker, &event)) {
+        dgraft_driver_step(driver, &event);
+        if (driver->base.health.reported_full && dgraft_snapshotter_tail_event(&driver->snapshotter, &event)) {
+            dgraft_driver_step(driver, &event);
+        }
+    }
+    if (dgraft_snapshotter_long_tail_event(&driver->snapshotter, &event)) {
+        dgraft_driver_step(driver, &event);
+    }
+
+    dgraft_health_tracker_watch_room(&driver->health_tracker);
+    dgraft_applier_watch_loss(&driver->applier);
+    if (dgraft_health_tracker_reluctance_event(&driver->health_tracker, &event)) {
+        dgraft_driver_step(driver, &event);
+    }
+}
+
+void dgraft_driver_watch_health(struct dgraft_driver *driver)
+{
+    dgraft_log_watch_bound(&driver->log);
+    dgraft_health_tracker_note_progress(&driver->health_tracker);
+    dgraft_driver_prefer_leaders(driver);
+    const dgraft_time_ns passed_ns = dgraft_health_tracker_begin_check(&driver->health_tracker);
+    if (passed_ns != 0) {
+        struct dgraft_event event;
+        if (dgraft_health_tracker_hand_over_event(&driver->health_tracker, &event)) {
+            dgraft_driver_step(driver, &event);
+        }
+        dgraft_health_tracker_watch_snapshot(&driver->health_tracker, dgraft_pace_measure(&driver->snapshotter));
+
+        struct dgraft_driver_status status;
+        dgraft_driver_status(driver, &status);
+        dgraft_health_tracker_end_check(&driver->health_tracker, &status, passed_ns);
+    }
+}

@@ -1,0 +1,148 @@
+/* Makes a new cluster from another program's files (format_opaque.h).
+ *
+ * The old snapshot's state becomes the new snapshot, and the commands after it become the first entries of the new log,
+ * which the program applies when it starts. The old members and sessions are left behind. */
+#include "format_opaque.h"
+
+#include "format_spool.h"
+#include "min_max.h"
+#include "point_options.h"
+#include "point_report.h"
+
+#include <cli_escape.h>
+#include <errno.h>
+#include <input_files.h>
+#include <inttypes.h>
+#include <string.h>
+
+/* Two nodes may hold the same state as different snapshots and commands. Directories made from those have different
+ * logs, so they must belong to different clusters. */
+static uint64_t origin_of(const struct spool *spool, uint64_t origin)
+{
+    uint8_t bytes[17] = {[16] = spool->has_state ? 1 : 0};
+    dgraft_put_u64(bytes, origin);
+    dgraft_put_u64(bytes + 8, spool->entries);
+    return spool->has_state && spool->entries == 0 ? origin : dgraft_snapshot_digest(bytes, sizeof bytes) | 1;
+}
+
+static enum dgraft_status fill_spool(const struct format_from *what, const struct dgraft_state_machine *machine,
+                                     struct dgraft_stored_state *state, struct dgraft_why *why)
+{
+    struct spool *spool = machine->context;
+    enum dgraft_status status = dgraft_program_read(input_fs(), what->source.path, &spool->program, why);
+    if (status == DGRAFT_OK) {
+        status = dgraft_stored_state_observe(input_fs(), &what->source, machine, &spool->observer, state, why);
+    }
+    if (status == DGRAFT_STATUS_DAMAGED) {
+        const struct dgraft_why found = *why;
+        return dgraft_why_set(why, status,
+                              "%.300s. Only undamaged data of another program can be copied: use a backup, another "
+                              "node's directory, or an intact snapshot file with --accept-loss",
+                              found.text);
+    }
+    if (status != DGRAFT_OK) {
+        return status;
+    }
+    if (!what->continues) {
+        spool_version(spool, state->version, state->log_time_ns);
+    }
+    if (spool->error != 0 || fseeko(spool->file, 0, SEEK_SET) != 0) {
+        return dgraft_why_set(why, DGRAFT_STATUS_IO, "cannot write a temporary copy beside %.300s: %s", what->directory,
+                              strerror(spool->error != 0 ? spool->error : errno));
+    }
+    if (what->skip != 0 && (!spool->has_state || spool->commands != 0)) {
+        return dgraft_why_set(
+            why, DGRAFT_STATUS_CONFIG,
+            "--skip needs a saved state with no commands after it, because only the program can apply them. Restore a "
+            "backup, or let the program call dgraft_replica_restore with `skip`");
+    }
+    return point_check(&what->source, state, why);
+}
+
+static enum dgraft_status make_directory(const struct format_from *what, struct dgraft_state_machine machine,
+                                         const struct dgraft_stored_state *state, struct dgraft_why *why)
+{
+    struct spool *spool = machine.context;
+    struct restore_log log = {.after = {{1, 1}, 0}, .finish = spool_finish};
+    struct dgraft_restore restore = {.directory = what->directory,
+                                     .cluster = what->cluster,
+                                     .members = what->members,
+                                     .node = what->node,
+                                     .machine = &machine,
+                                     .origin = dgraft_restore_origin(&state->summary, &state->applied),
+                                     .fingerprint = dgraft_restore_fingerprint(input_fs(), what->source.path, state),
+                                     .skip = what->skip};
+    if (!spool->has_state) {
+        machine.stream = NULL;
+    }
+    if (!what->continues) {
+        restore.origin = origin_of(spool, restore.origin);
+        restore.version = dgraft_max32(spool->state_version, 1);
+        spool->end.position.index = spool->last;
+    } else if (spool->has_state && spool->commands == 0) { /* the snapshot stands for all no-ops after it */
+        restore.continues = state->end;
+        restore.version = state->version;
+        log.after = dgraft_restore_beginning(&restore);
+    } else {
+        restore.continues = spool->end = state->end;
+        restore.version = spool->observer.base_version;
+        if (spool->has_state) {
+            log.after = spool->observer.base;
+        }
+    }
+
+    /* A state that was loaded wrongly is saved with the right digest, which it can never have. */
+    restore.digest =
+        state->saved_version == restore.version && state->suspect.code == DGRAFT_OK ? state->saved_digest : 0;
+    return dgraft_restore_and_finish(dgraft_system_posix(), &restore, &log, why);
+}
+
+static void print_copied(const struct format_from *what, const struct spool *spool,
+                         const struct dgraft_stored_state *state, const char *doubts)
+{
+    char escaped[2 * DGRAFT_WHY_BYTES];
+    char text[POINT_TEXT_BYTES];
+    (void)printf("the program's data: %" PRIu64 " bytes of state and %" PRIu64
+                 " commands, as of %s of the old cluster\n",
+                 spool->state_bytes, spool->commands,
+                 point_text(state->applied.index, point_given(&what->source) ? state->log_time_ns : 0, text));
+    format_from_print_point(what, state);
+    if (doubts != NULL) {
+        (void)printf("  %s\n", cli_escape_text(doubts, escaped, sizeof escaped));
+    }
+
+    (void)fflush(stdout);
+    if (!what->continues) {
+        (void)fprintf(stderr, "warning: %suse `raftctl restore`\n",
+                      spool->commands == 0 ? RESTORE_RENUMBERS_TEXT
+                                           : "these commands get new indexes and terms, so a program that uses them "
+                                             "may reach another state. To keep them, ");
+    }
+}
+
+enum dgraft_status format_opaque(const struct format_from *what, struct dgraft_why *why)
+{
+    struct spool spool = {.continues = what->continues};
+    struct dgraft_state_machine machine;
+    struct dgraft_stored_state state = {.at_limit = false};
+    struct dgraft_why doubts;
+    if (!spool_open(&spool, what->directory, &machine)) {
+        return dgraft_why_set(why, DGRAFT_STATUS_IO, "cannot make a temporary file: %s", strerror(errno));
+    }
+
+    enum dgraft_status status = fill_spool(what, &machine, &state, why);
+    const bool complete =
+        status == DGRAFT_OK && dgraft_restore_is_complete_to(input_fs(), &what->source, &state, &doubts);
+    if (status == DGRAFT_OK && !complete) {
+        status = format_from_judge_doubts(what, &doubts, why);
+    }
+    if (status == DGRAFT_OK) {
+        status = make_directory(what, machine, &state, why);
+    }
+    if (status == DGRAFT_OK) {
+        print_copied(what, &spool, &state, complete ? NULL : doubts.text);
+    }
+
+    (void)fclose(spool.file);
+    return status;
+}
