@@ -2,9 +2,10 @@
  * than the library wrote. The linker knows each public function by its name and DGRAFT_LAYOUT, as in
  * dgraft_version_layout_123. Source code and debuggers show the names as the headers declare them. "undefined reference
  * to dgraft_..." means that the headers and the library come from different versions: compile again with the library's
- * own headers. Functions that are not listed here need no number: they learn the sizes of the caller's structs.
+ * own headers. Functions that are not listed here need no such suffix, because they are told the sizes of the caller's
+ * structs.
  *
- * These lines stand before all declarations: after them, g++ ignores them in headers that it finds by -isystem. */
+ * These pragmas must precede the declarations. Otherwise g++ ignores them in headers that it finds by -isystem. */
 #ifndef DGRAFT_LINK_NAMES_H
 #define DGRAFT_LINK_NAMES_H
 

@@ -1,7 +1,7 @@
 /* The codes that dgraft's functions return, in one table of code, name and text.
  *
  * There are four classes: misuse (a bug in the calling program), peer (received bytes were refused and counted),
- * outcome (a plain answer, nothing changed) and environment (disk, memory, network: the text says what to do). */
+ * outcome (an ordinary answer; nothing has changed) and environment (the disk, memory or the network failed). */
 #ifndef DGRAFT_STATUS_H
 #define DGRAFT_STATUS_H
 
@@ -11,7 +11,8 @@
 extern "C" {
 #endif
 
-/* X(name, number, text). Retired numbers are never used again. */
+/* Calls X(name, number, text) for each status code. Retired numbers are never used again. POISONED means that the node
+ * has halted. */
 #define DGRAFT_STATUS_TABLE(X)                                                                                         \
     X(OK, 0, "done")                                                                                                   \
     X(MISUSE, 1, "called with arguments or at a time that its documentation forbids")                                  \
@@ -39,6 +40,8 @@ extern "C" {
     X(GONE, 23, "compacted away: only a snapshot has it")                                                              \
     X(INVARIANT, 24, "an internal rule is broken: this is a bug in dgraft")
 
+/* The result of a call: DGRAFT_OK, or another code of DGRAFT_STATUS_TABLE with the prefix DGRAFT_STATUS_.
+ * DGRAFT_STATUS_TOTAL is not a code, but one more than the highest. */
 enum dgraft_status {
 #define DGRAFT_STATUS_ENUM(name, number, text) DGRAFT_STATUS_##name = number,
     DGRAFT_STATUS_TABLE(DGRAFT_STATUS_ENUM)
@@ -46,6 +49,7 @@ enum dgraft_status {
         DGRAFT_STATUS_TOTAL
 };
 
+/* DGRAFT_MUST_USE makes the compiler warn if a caller ignores the result. */
 #if defined(__GNUC__)
 #define DGRAFT_MUST_USE __attribute__((warn_unused_result))
 #else
@@ -57,7 +61,7 @@ enum dgraft_status {
 /* Returns the code's name, such as "NOT_LEADER"; "?" for an unknown number. Never NULL. */
 const char *dgraft_status_name(enum dgraft_status status);
 
-/* Returns a sentence that describes the code; never NULL. */
+/* Returns a short description of the code, such as "out of memory". Never NULL. */
 const char *dgraft_status_text(enum dgraft_status status);
 
 /* Returns the library's version, such as "0.2.0". */

@@ -17,7 +17,7 @@ extern "C" {
 typedef uint64_t dgraft_term;    /* election term; never falls [§3.3] */
 typedef uint64_t dgraft_index;   /* an entry's place in the log, from 1 [§3.5] */
 typedef uint32_t dgraft_node_id; /* 1 to DGRAFT_NODE_ID_MAX; 0: no node */
-typedef uint64_t dgraft_time_ns; /* in nanoseconds, of a clock that never steps back and continues during suspend */
+typedef uint64_t dgraft_time_ns; /* nanoseconds, on a clock that never steps back and continues during suspend */
 
 /* The largest node id. Ids are small so that a set of nodes fits into one word, and a majority is found by counting its
  * bits. */
@@ -38,10 +38,12 @@ struct dgraft_position {
 
 /* What an entry is for. 0 is invalid on the wire and on disk; retired numbers are never used again. */
 enum dgraft_entry_kind {
-    DGRAFT_ENTRY_COMMAND = 1,    /* bytes for the user's state machine */
-    DGRAFT_ENTRY_NOOP = 2,       /* nothing: a leader's first entry [§3.6.2], or a read that goes through the log */
-    DGRAFT_ENTRY_MEMBERSHIP = 3, /* the members, valid from this entry on [§4.3] */
-    DGRAFT_ENTRY_SESSION = 4     /* opens or closes a client's session [§6.3] */
+    DGRAFT_ENTRY_COMMAND = 1, /* bytes for the user's state machine */
+    /* Has no effect on the state machine. A leader begins its term with one [§3.6.2], and a host may propose one, as
+     * for a read that goes through the log. */
+    DGRAFT_ENTRY_NOOP = 2,
+    DGRAFT_ENTRY_MEMBERSHIP = 3, /* a new membership, which applies as soon as it is appended [§4.3] */
+    DGRAFT_ENTRY_SESSION = 4     /* opens or closes a client's session [§6.3], or raises the command version */
 };
 
 /* An entry as the protocol sees it, without its payload. */
@@ -60,41 +62,47 @@ struct dgraft_term_run {
     dgraft_term term;
 };
 
-/* Entries `first` to `last` were in the log, and cannot be read any more. Any node that holds `anchor` has the same
- * entries before it (Log Matching [§3.5]) and can supply them. */
+/* A range of damaged entries: `first` to `last` were in the log, and cannot be read any more. Any node that holds
+ * `anchor` has the same entries before it (Log Matching [§3.5]) and can supply them. */
 struct dgraft_damage {
     dgraft_index first;
     dgraft_index last;
-    struct dgraft_position anchor; /* the position after `last`; or that of `last` itself if the log ends there */
+    /* The position after `last`; or that of `last` itself if the log ends there. A core's status also shows the
+     * position of `last` if the core knows its term. */
+    struct dgraft_position anchor;
 };
 
-/* The most ranges of damage that are kept apart. If there are more, neighbouring ones are joined. */
+/* The most ranges of damaged entries that a core tracks. If a log has more, the host must merge neighbouring ranges. */
 #define DGRAFT_DAMAGE_MAX 16u
 
-/* The members. Voters decide; learners only receive the log. During a joint change `outgoing` is the old set of voters,
- * and a decision needs a majority of both sets [§4.3]. Otherwise it is empty. On a node that is joining all fields are
- * zero, and it follows any leader.
+/* A cluster's members. Voters elect leaders and count towards a majority; learners only receive the log. During a joint
+ * change `outgoing` is the old set of voters, and a decision needs a majority of both sets [§4.3]. On a node that is
+ * joining all fields are zero, and the node follows any leader.
  *
  * A disk id is a random number, not 0, that the host stores when it formats a disk and reports in every START. It lets
  * the members notice that a node has come back with another disk, whose votes and acknowledgements must not count. The
- * ids in `stores` may be 0 at first: a leader appends a membership by itself to record those that it has heard. A host
- * may also use 0 for every disk. It must then never give an empty disk a node id that the cluster has used before. */
+ * ids in `stores` may be 0 at first: a leader appends a membership by itself to record the ids that it has heard. A
+ * host may also use 0 for every disk. It must then never give an empty disk a node id that the cluster has used
+ * before. */
 struct dgraft_membership {
-    dgraft_index index;     /* index of the MEMBERSHIP entry */
-    dgraft_node_set voters; /* empty only if there is no membership yet */
-    dgraft_node_set outgoing;
-    dgraft_node_set learners;            /* never voters; a learner in `outgoing` is a voter that is being demoted */
-    dgraft_node_set promote;             /* learners that become voters once they have caught up */
-    uint64_t stores[DGRAFT_MEMBERS_MAX]; /* each member's disk id, in the order of ids; 0: unknown */
+    dgraft_index index;       /* index of the MEMBERSHIP entry */
+    dgraft_node_set voters;   /* the voters; empty only if there is no membership yet */
+    dgraft_node_set outgoing; /* the old voters during a joint change; otherwise empty */
+    /* Members that receive the log without voting; none of them is in `voters`. A learner that is also in `outgoing` is
+     * a voter that is being demoted. */
+    dgraft_node_set learners;
+    dgraft_node_set promote; /* learners that become voters once they have caught up */
+    /* Each member's disk id, in the order of node ids (see dgraft_membership_slot); 0: unknown. */
+    uint64_t stores[DGRAFT_MEMBERS_MAX];
 };
 
 /* A snapshot: the state machine's state after all entries up to `position`, as bytes. Snapshots of the same position on
  * two nodes hold the same state, but their bytes may differ, so a transfer continues only with a snapshot of the same
  * digest. */
 struct dgraft_snapshot {
-    struct dgraft_position position;
-    uint64_t size;   /* in bytes */
-    uint64_t digest; /* of all its bytes */
+    struct dgraft_position position; /* the last entry that the snapshot covers */
+    uint64_t size;                   /* in bytes */
+    uint64_t digest;                 /* a hash of all of the snapshot's bytes */
 };
 
 /* Returns whether `id` is a valid node id. */
@@ -150,13 +158,13 @@ static inline bool dgraft_node_set_majority(dgraft_node_set subset, dgraft_node_
     return all == 0 || dgraft_node_set_count(subset & all) > dgraft_node_set_count(all) / 2;
 }
 
-/* Returns all members. */
+/* Returns the set of all members: voters, outgoing voters and learners. */
 static inline dgraft_node_set dgraft_membership_all(const struct dgraft_membership *membership)
 {
     return membership->voters | membership->outgoing | membership->learners;
 }
 
-/* Returns the place of a member's disk id in `stores`; DGRAFT_MEMBERS_MAX if `id` is not a member. */
+/* Returns the index of a member's disk id in `stores`; DGRAFT_MEMBERS_MAX if `id` is not a member. */
 static inline uint32_t dgraft_membership_slot(const struct dgraft_membership *membership, dgraft_node_id id)
 {
     const dgraft_node_set all = dgraft_membership_all(membership);
@@ -186,7 +194,7 @@ static inline bool dgraft_position_equal(struct dgraft_position a, struct dgraft
     return a.index == b.index && a.term == b.term;
 }
 
-/* Returns whether two snapshots have the same position and the same bytes. */
+/* Returns whether two snapshots have the same position, size and digest. */
 static inline bool dgraft_snapshot_equal(const struct dgraft_snapshot *a, const struct dgraft_snapshot *b)
 {
     return dgraft_position_equal(a->position, b->position) && a->size == b->size && a->digest == b->digest;
