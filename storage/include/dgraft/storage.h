@@ -9,7 +9,9 @@
  *
  * One thread, the owner, uses the storage. dgraft_storage_perform may run on another thread, one call at a time;
  * meanwhile the owner may only call dgraft_storage_read, _found, _term_at and _stats. _spare, _fill and _scrub may run
- * on a third thread. */
+ * on a third thread.
+ *
+ * After a failed write or sync of the log or of `state`, the storage has halted: it refuses writes with POISONED. */
 #ifndef DGRAFT_STORAGE_H
 #define DGRAFT_STORAGE_H
 
@@ -25,21 +27,26 @@
 extern "C" {
 #endif
 
-/* Says which node of which cluster a directory belongs to. It is written into the header of every file. */
+/* Says which node of which cluster a directory belongs to. It is written into `state`, and into the header of every
+ * segment and snapshot. */
 struct dgraft_identity {
-    uint64_t cluster;
-    uint64_t store; /* drawn at random when the directory is formatted */
+    uint64_t cluster; /* the cluster's number */
+    uint64_t store;   /* the disk id, drawn at random when the directory is formatted */
     dgraft_node_id node;
     uint32_t group;        /* reserved: 0 */
-    char cluster_name[64]; /* for people; zero-terminated */
+    char cluster_name[64]; /* for messages; zero-terminated */
 };
 
+/* The maximum of `spares` in struct dgraft_storage_options. */
 #define DGRAFT_SPARES_MAX 4096u
 
-/* A directory is identified by a random number, its disk id. If it forgets its promises, it gets another number, which
- * differs only in the last 24 bits. Members that know the old number still recognize the disk. */
+/* A directory is identified by a random number, its disk id. A directory that loses its term, its vote or the end of
+ * its log gets a new disk id, which differs only in this many low bits. So members that know the old disk id still
+ * recognize the disk. */
 #define DGRAFT_STORE_NAME_BITS 24u
 
+/* Returns the disk id that replaces the disk id `store`. Its low DGRAFT_STORE_NAME_BITS bits come from the random
+ * number `drawn`, and it always differs from `store`. */
 static inline uint64_t dgraft_store_successor(uint64_t store, uint64_t drawn)
 {
     const uint64_t own = (UINT64_C(1) << DGRAFT_STORE_NAME_BITS) - 1;
@@ -47,7 +54,8 @@ static inline uint64_t dgraft_store_successor(uint64_t store, uint64_t drawn)
     return name != store && name != 0 ? name : name ^ 1;
 }
 
-/* Returns whether two identities may belong to one disk. */
+/* Returns whether two disk ids may belong to one disk: neither is 0, and they differ at most in their low
+ * DGRAFT_STORE_NAME_BITS bits. */
 static inline bool dgraft_store_related(uint64_t a, uint64_t b)
 {
     return a != 0 && b != 0 && (a ^ b) >> DGRAFT_STORE_NAME_BITS == 0;
@@ -55,228 +63,258 @@ static inline bool dgraft_store_related(uint64_t a, uint64_t b)
 
 struct dgraft_storage_options {
     uint64_t segment_bytes; /* size of a segment; a larger batch gets a segment of its own size; 0: 8 MiB */
-    uint32_t runs_max;      /* how many of the newest runs of terms `found` reports; 0: 256 */
+    uint32_t runs_max;      /* how many of the newest runs of terms dgraft_storage_found reports; 0: 256 */
     uint32_t spares;        /* how many segments to keep prepared besides the next one, at most DGRAFT_SPARES_MAX */
-    /* A new random number for each call. If term and vote, or the end of the log, are lost, the storage derives a new
-     * disk id from it (dgraft_store_successor), which has promised nothing (docs/decisions/0012-forgetting.md). 0: such
-     * a directory is refused as damaged. */
+    /* A new random number for each dgraft_storage_open or _reopen. If term and vote, or the end of the log, are lost,
+     * the storage derives a new disk id from it (dgraft_store_successor), under which the node has neither voted nor
+     * acknowledged anything (docs/decisions/0012-forgetting.md). 0: such a directory is refused as damaged. */
     uint64_t successor;
-    /* Refuse a log in which entries are missing (DAMAGED) before anything is written. For a cluster's only member,
-     * because no other node can supply them. */
+    /* Refuses a log in which entries are missing, with DAMAGED, before anything is written. Set it for a cluster's only
+     * member, because no other node can supply the entries. */
     bool complete;
-    /* For a driver: dropped segments are kept for this long, unless the disk gets short, so that a backup from within
-     * that time reaches every moment since (stored_state.h). 0: they are not kept. */
+    /* How long a driver keeps the segments that the log has dropped, unless disk space runs short. With them and a
+     * backup from within that time, every later state can be restored (stored_state.h). 0: they are not kept. */
     uint64_t keep_log_ns;
-    /* Of a snapshot that ends at this entry or before, only the header and the size are checked. The caller must use
-     * dgraft_storage_snapshot_prove before it relies on the bytes. 0: all of it is checked. */
+    /* If the snapshot ends at or before this index, opening checks only its header and its size. The caller must then
+     * use dgraft_storage_snapshot_prove before it relies on the snapshot's bytes. 0: the whole snapshot is checked. */
     dgraft_index unchecked_to;
 };
 
-/* How far back a log reaches, with its kept segments. It continues every backup that ends at entry first - 1 or later. */
+/* How far back a log reaches without a gap, including its kept segments. The log continues every backup that ends at
+ * entry first - 1 or later. */
 struct dgraft_history {
-    dgraft_index first; /* 0: unknown */
-    uint64_t wall_ns;   /* about the time of that entry; 0: unknown */
-    uint64_t kept_segments;
+    dgraft_index first;     /* index of the oldest entry after the last gap; 0: unknown */
+    uint64_t wall_ns;       /* approximate time of entry `first`; 0: unknown */
+    uint64_t kept_segments; /* number of dropped segments that `keep_log_ns` has kept */
 };
 
-/* A part of the history that ends at a gap. With a backup that ends at entry first - 1 or later, it gives each state up to
- * `last`. The times are those of entries near its ends; 0: unknown. */
+/* A part of a log's history that ends at a gap. With a backup that ends at entry first - 1 or later, each state from
+ * that backup up to entry `last` can be restored. */
 struct dgraft_history_span {
     dgraft_index first;
-    dgraft_index last; /* the commit index that was recorded before the gap */
-    uint64_t first_wall_ns;
-    uint64_t last_wall_ns;
+    dgraft_index last;      /* the last entry before the gap that is known to be committed */
+    uint64_t first_wall_ns; /* time of an entry near `first`; 0: unknown */
+    uint64_t last_wall_ns;  /* time of an entry near `last`; 0: unknown */
 };
 
 #define DGRAFT_HISTORY_SPANS_MAX 8u
 
-/* The newest of them, in their order. Older ones can be restored, too. */
+/* The newest spans of a log's history, oldest first. Older spans, which do not fit here, can be restored, too. */
 struct dgraft_history_spans {
     uint32_t count;
     struct dgraft_history_span items[DGRAFT_HISTORY_SPANS_MAX];
 };
 
-/* Makes a directory for a node. It contains only its identity and `first`: the records (framed, contiguous from index
- * 1, all of term 1) with which every initial member's log begins. The term is 1, without a vote. Returns OK, NOT_EMPTY,
- * NOT_FOUND (the parent), LOCKED (another process is formatting it), READ_ONLY, FULL, IO; `why` names the path and the
- * remedy. An incomplete directory is never mistaken for a complete one, and can be formatted again. */
+/* Makes a directory for a node. The directory contains only the node's identity and `first`: the records (framed,
+ * contiguous from index 1, all of term 1) with which every initial member's log begins. The term is 1, without a vote.
+ * Returns OK, NOT_EMPTY, NOT_FOUND (the parent directory), LOCKED (another process is formatting the directory), MISUSE
+ * (invalid node id or records), READ_ONLY, FULL, IO, NO_MEMORY; `why` names the path and the remedy. An incomplete
+ * directory is never mistaken for a complete one, and can be formatted again. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_storage_format(struct dgraft_fs *fs, const char *directory,
                                                          const struct dgraft_identity *identity,
                                                          const struct iovec *first, size_t first_count,
                                                          struct dgraft_why *why);
 
-/* Makes a directory with an empty log, to replace a member's lost disk. The directory records that it does not know the
- * lost disk's promises (docs/decisions/0012-forgetting.md). */
+/* Makes a directory with an empty log, to replace a member's lost disk. The directory records that the member has lost
+ * its term, vote and log (docs/decisions/0012-forgetting.md). Returns as dgraft_storage_format. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_storage_format_replacement(struct dgraft_fs *fs, const char *directory,
                                                                      const struct dgraft_identity *identity,
                                                                      struct dgraft_why *why);
 
 struct dgraft_storage; /* opaque */
 
-/* Opens a formatted directory: locks it, reads all of it, decides by the table in docs/log-format.md, truncates a torn
- * last batch, writes all entries after the verified floor again into a new segment and syncs it. dgraft_storage_found
- * reports damaged entries if the log's last position is known. Worse damage is refused. Returns OK, or LOCKED,
- * NOT_FOUND, DAMAGED, FOREIGN, TOO_NEW, READ_ONLY, FULL, IO, NO_MEMORY; `why` says what is wrong, where, and what to
- * do. After an error nothing has been written, but intact files may have been synced. */
+/* Opens a formatted directory: locks it, reads and checks it by the table in docs/log-format.md, and truncates a torn
+ * last batch. If the last batch is not known to be durable, writes it again into a new segment and syncs that. Damaged
+ * entries are accepted if the log's last position is known: dgraft_storage_found reports them. Worse damage is refused,
+ * unless `successor` in the options covers it. `options` may be NULL for the defaults.
+ *
+ * Returns OK, or LOCKED, NOT_FOUND, DAMAGED, FOREIGN, TOO_NEW, READ_ONLY, FULL, IO, NO_MEMORY; `why` says what is
+ * wrong, where, and what to do. Nothing but a missing lock file is written before the check has passed; a later error,
+ * such as FULL, may follow some writes. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_storage_open(struct dgraft_fs *fs, const char *directory,
                                                        const struct dgraft_storage_options *options,
                                                        struct dgraft_storage **out, struct dgraft_why *why);
 
 /* Marks the log's end as durable, closes the storage and opens it again, to find out what is damaged, or because the
- * disk has free space again. No other call may be running. Returns OK, and *storage is a new handle. Otherwise returns
- * as dgraft_storage_open, and *storage is the old one: poisoned and without open files, so that it can only be queried
- * and closed. After FULL it still holds the lock, and may be opened again later. */
+ * disk has free space again. No other call may be running, and `why` must not be NULL.
+ *
+ * Returns OK, and *storage is a new handle. Returns MISUSE, and changes nothing, if a write is in progress. Otherwise
+ * returns POISONED or as dgraft_storage_open, and *storage is the old handle: it has halted and has no open files, so
+ * it can only be queried and closed. After a lack of disk space, file descriptors or memory, the old handle keeps the
+ * lock if it can, and may be reopened later. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_storage_reopen(const struct dgraft_storage_options *options,
                                                          struct dgraft_storage **storage, struct dgraft_why *why);
 
-/* What dgraft_storage_open found. Views are valid until the next perform. */
+/* What dgraft_storage_open found in a directory. Its pointers are views, valid until the next
+ * dgraft_storage_perform. */
 struct dgraft_found {
-    struct dgraft_identity identity; /* its `store` is the identity that the membership has, or should have */
-    uint32_t generation;             /* how often the node forgot its promises, as far as it knows */
-    bool forgot;                     /* it forgot them when it was opened this time */
+    /* The node's identity. Its `store` is the current disk id, which the list of members has or should have. */
+    struct dgraft_identity identity;
+    uint32_t generation; /* how often the node has lost its term, vote or log tail, as far as it knows */
+    bool forgot;         /* this opening found that the term, vote or log tail is lost */
     dgraft_term term;
     dgraft_node_id vote;
-    struct dgraft_snapshot snapshot;  /* the newest one, completely checked; all zero: none */
-    struct dgraft_position compacted; /* the log begins after it; {0,0}: at index 1. At most the snapshot's position */
-    struct dgraft_snapshot receiving; /* a snapshot that an earlier start received partly; all zero: none */
-    uint64_t received_bytes;          /* how much of it is certainly intact */
-    struct dgraft_position last;
-    struct dgraft_position floor;       /* equal to `last` now, because opening syncs the rest */
+    /* The newest intact snapshot; all zero: none. It was checked completely, unless `unchecked_to` covers it. */
+    struct dgraft_snapshot snapshot;
+    /* The log begins after this entry, which is at most the snapshot's position; {0,0}: the log begins at index 1. */
+    struct dgraft_position compacted;
+    struct dgraft_snapshot receiving;   /* a snapshot that was partly received before this start; all zero: none */
+    uint64_t received_bytes;            /* how much of `receiving` is certainly intact */
+    struct dgraft_position last;        /* the log's last entry */
+    struct dgraft_position floor;       /* the last durable entry; equal to `last`, because opening syncs the log */
     dgraft_index commit;                /* newest known commit index, at most last.index */
-    dgraft_index membership_index;      /* newest MEMBERSHIP entry; 0: none */
-    dgraft_index membership_before;     /* the MEMBERSHIP entry before it; 0: none */
-    const struct dgraft_term_run *runs; /* the newest ones, up to runs_max, oldest first */
+    dgraft_index membership_index;      /* newest readable MEMBERSHIP entry; 0: none */
+    dgraft_index membership_before;     /* newest readable MEMBERSHIP entry before `membership_index`; 0: none */
+    const struct dgraft_term_run *runs; /* the newest runs of terms, up to runs_max, oldest first */
     uint32_t run_count;
     const struct dgraft_damage *damage; /* entries that cannot be read, ascending; other members can supply them */
     uint32_t damage_count;
-    bool membership_damaged; /* the newest MEMBERSHIP entry is one of them */
-    const char
-        *damage_found; /* describes the first damage found when the storage was opened, even if it was repaired; empty:
-                            none */
+    bool membership_damaged; /* the newest MEMBERSHIP entry is among the entries in `damage` */
+    /* Describes the first damage that was found when the storage was opened, even if it was repaired; empty: none. */
+    const char *damage_found;
     uint64_t torn_bytes; /* size of the torn tail that was truncated */
-    bool save_lost;      /* the newest save of term and vote was lost: `vote` is set so that this node does not vote in
-                            `term` */
-    uint64_t rewritten;  /* how many entries were written again */
-    bool joined;         /* the directory was made with an empty log */
-    uint64_t made_store; /* the disk id when the directory was made; `identity` has the valid one */
-    uint64_t birth;      /* see dgraft_storage_keep_birth */
-    dgraft_index inherited; /* see struct dgraft_storage_write */
+    /* The newest save of term and vote was lost. `vote` is set so that this node grants no new vote in `term`. */
+    bool save_lost;
+    uint64_t rewritten;     /* how many entries the opening wrote again */
+    bool joined;            /* the directory was made with an empty log */
+    uint64_t made_store;    /* the disk id when the directory was made; `identity` has the current one */
+    uint64_t birth;         /* the stored cluster fingerprint; 0: none. See dgraft_storage_keep_birth */
+    dgraft_index inherited; /* the last index that a restored cluster took over from the old one; 0: not recorded */
 };
+
+/* Fills in *found with what dgraft_storage_open found. Term, vote, log and snapshot reflect later writes, too. */
 void dgraft_storage_found(const struct dgraft_storage *storage, struct dgraft_found *found);
 
-/* One group of writes. It becomes durable as a whole or not at all, except that `state` is durable first. */
+/* One group of writes. It becomes durable as a whole or not at all, except that term and vote are durable first. */
 struct dgraft_storage_write {
-    bool state; /* save term and vote */
+    bool state; /* save `term` and `vote` */
     dgraft_term term;
     dgraft_node_id vote;
-    bool log;          /* write a batch: truncate the log after `keep`, then append. With count 0 and keep = last it
-                          only marks the floor */
+    /* Write a batch: truncate the log after `keep`, then append. If `count` is 0 and `keep` is the last index, the
+     * batch only records that all earlier entries are durable. */
+    bool log;
     dgraft_index keep; /* the log is truncated after this index; at most the last index */
-    /* Not 0: the whole log is superseded, and restarts after (keep, restart), the position of the newest snapshot. */
+    /* If not 0, the term of the newest snapshot, whose index is `keep`. The whole log is then superseded, and restarts
+     * after that snapshot. */
     dgraft_term restart;
-    /* The entries replace damaged ones that `found` reported, and have the same terms. `keep` and `last` are then the
-     * log's last index and position. */
+    /* The write is a repair: its entries replace damaged ones that dgraft_storage_found reported, and have the same
+     * terms. `keep` and `last` are then the log's last index and position. */
     bool mends;
-    dgraft_index first; /* index of the first record: keep + 1, unless `mends` is set */
-    uint32_t count;
+    dgraft_index first;          /* index of the first record: keep + 1, unless `mends` is set */
+    uint32_t count;              /* number of records */
     struct dgraft_position last; /* the log's last position after this write */
-    const struct iovec *records; /* framed records in order; retained until complete */
-    size_t record_pieces;        /* number of iovecs; a record may be spread over several */
+    const struct iovec *records; /* framed records in order; retained until dgraft_storage_complete */
+    size_t record_pieces;        /* number of iovecs in `records`; a record may be spread over several */
     dgraft_index commit;         /* hint: newest known commit index, at most last.index */
     dgraft_index membership;     /* hint: index of the newest membership entry */
-    uint64_t wall_clock_ns;      /* time of day, for people */
+    uint64_t wall_clock_ns;      /* time of day, which is stored in the batch's header */
     /* Descriptors of the records, `count` of them, borrowed for the call of dgraft_storage_prepare. */
     const struct dgraft_entry *entries;
-    /* With `state`, when a directory is restored: the last entry of the log that the cluster begins with. Versions
-     * before 0.3.0 then refuse the directory. 0: no change. */
+    /* Set with `state` when a directory is restored: the last index that the new cluster takes over from the old one.
+     * Versions before 0.3.0 then refuse the directory. 0: no change. */
     dgraft_index inherited;
 };
 
-/* Writes the cluster fingerprint, by which a cluster recognizes its initial members; 0 removes it. It becomes durable
- * with the next write to the log. */
+/* Sets the cluster fingerprint (`birth`), by which a cluster recognizes its initial members; 0 removes it. The
+ * fingerprint becomes durable with the next write to the log. */
 void dgraft_storage_keep_birth(struct dgraft_storage *storage, uint64_t birth);
 
-/* Makes the next write save `state` in a version that dgraft 0.1 refuses as too new, for good. Returns whether that is
- * durable already. Call it before publishing a snapshot of a cluster whose version of the commands was raised. A write
- * with an UPGRADE entry does it by itself. */
+/* Makes the next write, and all later ones, save `state` in a format that dgraft 0.1 refuses as too new. Returns
+ * whether such a save is durable already. Call this function before publishing a snapshot of a cluster whose command
+ * version was raised. A write with an UPGRADE entry has the same effect. */
 bool dgraft_storage_note_upgrade(struct dgraft_storage *storage);
 
-/* Plans a write, without any I/O. Exactly one perform and one complete must follow before the next prepare. Returns OK,
- * MISUSE, POISONED, NO_MEMORY. */
+/* Plans a write, without any I/O. After OK, exactly one dgraft_storage_perform and one dgraft_storage_complete must
+ * follow before the next write is planned. Returns OK, MISUSE, POISONED (the storage has halted), NO_MEMORY. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_storage_prepare(struct dgraft_storage *storage,
                                                           const struct dgraft_storage_write *write);
 
-/* Performs the planned I/O: at most one series of writes and one sync for the log, and the same for the state if it
- * changed. Any thread. dgraft_storage_complete returns the result. */
+/* Performs the write that dgraft_storage_prepare has planned: one series of writes and one sync for `state`, if it
+ * changed, and then the same for the log. Beginning a new segment takes further syncs. May run on any thread.
+ * dgraft_storage_complete returns the result. */
 void dgraft_storage_perform(struct dgraft_storage *storage);
 
-/* Returns the result of perform. What was written can be read from now on. Returns OK; or POISONED, as every later
- * prepare does, and `why` names the first failure. Nothing of this write may be acknowledged then. */
+/* Returns the result of dgraft_storage_perform. OK: the write is durable, and its entries can be read from now on.
+ * MISUSE: no write was performed. POISONED: the storage has halted, and `why` names the first failure. Nothing of this
+ * write may be acknowledged then, and every later dgraft_storage_prepare returns POISONED, too. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_storage_complete(struct dgraft_storage *storage, struct dgraft_why *why);
 
-/* Prepares the next segment (allocated, synced, named) outside of the commit path, from a spare one if possible. Any
- * thread, also during perform. If it fails, perform makes the segment itself. */
+/* Prepares the next segment (allocates, syncs and names it) outside the commit path, from a spare segment if there is
+ * one. May run on any thread, also during dgraft_storage_perform. If this fails, dgraft_storage_perform makes the
+ * segment itself. */
 void dgraft_storage_spare(struct dgraft_storage *storage);
 
-/* Returns whether dgraft_storage_spare should be called, because the log has begun a new segment. Any thread. */
+/* Returns whether dgraft_storage_spare should be called, usually because the log has begun a new segment. May run on
+ * any thread. */
 bool dgraft_storage_wants_spare(const struct dgraft_storage *storage);
 
-/* Sets whether the node's own snapshot may take the space of the prepared segment when the disk is full. At first it may
- * not. The log then lacks room until it has prepared another, so offer it only to a snapshot that frees a segment. */
+/* Sets whether a snapshot that this node makes may take the disk space of the prepared segment when the disk is full.
+ * The default is false. The log then lacks disk space until it has prepared another segment, so allow this only for a
+ * snapshot that frees a segment. */
 void dgraft_storage_offer_spare(struct dgraft_storage *storage, bool offers);
 
-/* Space that the program has set aside on the log's disk. */
+/* Disk space that the program has set aside on the log's disk: see dgraft_storage_offer_reserve. */
 struct dgraft_storage_reserve {
-    bool (*lend)(void *context, uint64_t bytes); /* frees `bytes`, or nothing. The writing thread calls it */
+    /* Frees `bytes` of the reserve and returns true, or frees nothing and returns false. Called on the thread that runs
+     * dgraft_storage_perform. */
+    bool (*lend)(void *context, uint64_t bytes);
     void *context;
 };
 
-/* Lets a log that has no room for its next segment go on with a small one, in space from `reserve`. Call it before
- * the first write. `reserve` must stay valid until the storage is closed. NULL, as at first: the log runs full instead. */
+/* Lets a log that lacks the disk space for its next segment continue with a small one, in space from `reserve`. Call
+ * this function before the first write. `reserve` must stay valid until the storage is closed. With NULL, the default,
+ * the write fails because the disk is full. */
 void dgraft_storage_offer_reserve(struct dgraft_storage *storage, const struct dgraft_storage_reserve *reserve);
 
-/* Returns true, with a sentence in `why`, if somebody deleted the directory's files. Writes to them still succeed, but
- * the data disappears when the files are closed. */
+/* Returns true, with a sentence in `why`, if the directory's file `state` was deleted. Writes to deleted files still
+ * succeed, but the data disappears when the files are closed. */
 bool dgraft_storage_deleted(struct dgraft_storage *storage, struct dgraft_why *why);
 
 /* Returns how many more bytes fit on the directory's disk; 0 if that cannot be determined. */
 uint64_t dgraft_storage_free_bytes(struct dgraft_storage *storage);
 
+/* The result of dgraft_storage_get_usage. */
 struct dgraft_storage_usage {
-    bool known; /* the next two fields are valid */
-    uint64_t used_bytes;
-    uint64_t free_bytes;
+    bool known;                /* `used_bytes` and `free_bytes` are valid */
+    uint64_t used_bytes;       /* disk space of the directory's files, without those in subdirectories */
+    uint64_t free_bytes;       /* how many more bytes fit on the directory's disk */
     uint64_t snapshot_wall_ns; /* when the newest snapshot was stored; 0: never, or unknown */
 };
 
-/* Measures the directory and its disk. Any thread. Cost: one stat for each file. */
+/* Measures the directory and its disk. May run on any thread. Cost: one stat for each file. */
 void dgraft_storage_get_usage(struct dgraft_storage *storage, struct dgraft_storage_usage *usage);
 
-/* Returns whether the last dgraft_storage_spare found the disk full, so that only the rest of the current segment can
- * be written. Call dgraft_storage_spare again every second to find out when there is free space. Also true if a write
- * failed because the disk was full. Any thread. */
+/* Returns whether the disk lacks the space for the next segment, so that only the rest of the current segment can be
+ * written: the last dgraft_storage_spare found the disk full, or a snapshot took the prepared segment's space. Call
+ * dgraft_storage_spare again every second to find out when there is free space. Also returns true after a write has
+ * failed for lack of disk space, file descriptors or memory. May run on any thread. */
 bool dgraft_storage_lacks_room(const struct dgraft_storage *storage);
 
-/* Returns whether the storage is poisoned only because a write failed for lack of space (ENOSPC, EDQUOT), open files or
- * memory. All that was durable still is. dgraft_storage_spare then checks whether a new segment fits. When
- * dgraft_storage_room_again returns true, dgraft_storage_reopen continues with the data on the disk. Never true after a
- * failed sync, because it is then unknown what is on the disk. */
+/* Returns whether the storage has halted only because a write failed for lack of disk space (ENOSPC, EDQUOT), file
+ * descriptors or memory. All data that was durable still is. dgraft_storage_spare then checks whether a new segment
+ * fits: see dgraft_storage_room_again. Never true after a failed sync, because the disk's contents are then unknown. */
 bool dgraft_storage_ran_full(const struct dgraft_storage *storage);
+
+/* Returns whether dgraft_storage_ran_full is true, and dgraft_storage_spare has since found that a new segment fits on
+ * the disk. dgraft_storage_reopen can then continue with the data on the disk. */
 bool dgraft_storage_room_again(const struct dgraft_storage *storage);
 
-/* Works towards options.spares prepared segments, by writing and syncing at most 1 MiB, and removes extra ones. Call it
- * while the node is idle. Any thread, one at a time. Returns whether there is more to do. After a failure it continues
- * when the log begins the next segment. */
+/* Does one step towards having as many spare segments as `spares` in the options asks for: writes and syncs at most 1
+ * MiB, or removes a surplus segment. Call this function while the node is idle, on any thread, one call at a time.
+ * Returns whether there is more to do. After a failure, filling resumes when the log begins its next segment. */
 bool dgraft_storage_fill(struct dgraft_storage *storage);
 
-/* Returns whether dgraft_storage_fill has work to do. Any thread. */
+/* Returns whether dgraft_storage_fill has work to do. May run on any thread. */
 bool dgraft_storage_wants_fill(const struct dgraft_storage *storage);
 
 /* Copies complete framed records to `bytes`, from index `first` on and at most to index `last`, as many as fit into
- * `size` bytes, but at least one. Each is checked (both checksums, index, order). *count and *used say how much was
- * copied. Returns OK, TOO_LARGE (the first record needs *used bytes), NOT_FOUND (after the end of the durable log),
- * GONE, IO, or DAMAGED: `why` names file, offset and index, the records before it were copied, and opening the storage
- * again finds all damage. */
+ * `size` bytes. Each record is checked (both checksums, index, order). *count and *used say how many records and bytes
+ * were copied.
+ *
+ * Returns OK if at least one record was copied; copying stops before a record that cannot be read. Otherwise returns
+ * TOO_LARGE (the first record needs *used bytes), NOT_FOUND (`first` is after the end of the durable log), GONE (a
+ * snapshot has replaced that entry), IO, NO_MEMORY, or DAMAGED: `why` says where, and dgraft_storage_reopen finds all
+ * damage. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_storage_read(struct dgraft_storage *storage, dgraft_index first,
                                                        dgraft_index last, uint8_t *bytes, size_t size, uint32_t *count,
                                                        size_t *used, struct dgraft_why *why);
@@ -284,128 +322,144 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_storage_read(struct dgraft_storage *st
 /* Returns the term of a durable entry, from memory or from the disk; 0 if it is unknown. */
 dgraft_term dgraft_storage_term_at(struct dgraft_storage *storage, dgraft_index index);
 
-/* Returns how many bytes of the log follow the entry at `index`: how much a follower lacks whose log ends there. An
- * estimate within 64 KiB. For an index before the log's beginning it is the size of the log. Only for the owner. */
+/* Returns how many bytes of the log follow the entry at `index`, which is how much a follower lacks if its log ends
+ * there. The result is an estimate, usually within 64 KiB. For an index before the log's beginning, returns the size of
+ * the log. Only for the owner thread. */
 uint64_t dgraft_storage_bytes_after(const struct dgraft_storage *storage, dgraft_index index);
 
-/* Snapshots. A snapshot that this node makes and one that it receives are written side by side, under temporary names,
- * and become part of the storage when they are published. begin, write, check, publish and drop may run on any thread,
- * one at a time, also during perform; the other functions are only for the owner. A failure does not poison the
- * storage, because nothing depends on an unpublished snapshot. */
+/* Selects one of the two unpublished snapshots: the one that this node makes, or the one that it receives. They are
+ * written side by side, under temporary names, and become part of the storage when they are published.
+ *
+ * dgraft_storage_snapshot_begin, _write, _seal, _reread, _check, _publish and _prove, and dgraft_storage_drop, may run
+ * on any thread, one call at a time, also during dgraft_storage_perform. The other functions for snapshots are only for
+ * the owner thread. A failure does not halt the storage, because nothing depends on an unpublished snapshot. */
 enum dgraft_snapshot_draft { DGRAFT_SNAPSHOT_OWN = 0, DGRAFT_SNAPSHOT_RECEIVED = 1 };
 
 /* Returns the digest of a snapshot's bytes: their XXH3-64. */
 uint64_t dgraft_snapshot_digest(const void *bytes, size_t size);
 
-/* Begins a snapshot, and discards an unfinished one. Size 0: size and digest are not known yet, and
- * dgraft_storage_snapshot_seal sets them. Larger writes are split into pieces of chunk_bytes, which is at least 1.
- * Returns OK, FULL, READ_ONLY, IO, NO_MEMORY. */
+/* Begins the snapshot `which`, and discards an unfinished one of that kind. If snapshot->size is 0, size and digest are
+ * not known yet, and dgraft_storage_snapshot_seal sets them. Writes are split into pieces of at most `chunk_bytes`,
+ * which must be at least 1. Returns OK, FULL, READ_ONLY, IO, NO_MEMORY. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_storage_snapshot_begin(struct dgraft_storage *storage,
                                                                  enum dgraft_snapshot_draft which,
                                                                  const struct dgraft_snapshot *snapshot,
                                                                  uint32_t chunk_bytes, struct dgraft_why *why);
 
-/* Writes the next bytes and syncs them. Returns OK, MISUSE (`offset` is not the end of the bytes written so far), FULL,
- * IO. */
+/* Appends bytes to an unpublished snapshot, and syncs them. Returns OK; MISUSE if no snapshot was begun, `offset` is
+ * not the end of the bytes written so far, or the bytes exceed the snapshot's size; or FULL or IO, after which the
+ * snapshot is discarded. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_storage_snapshot_write(struct dgraft_storage *storage,
                                                                  enum dgraft_snapshot_draft which, uint64_t offset,
                                                                  const void *bytes, size_t size,
                                                                  struct dgraft_why *why);
 
-/* Ends a snapshot that was begun without a size, and sets the size and digest in *snapshot. It can be checked from then
- * on. Returns OK, MISUSE (the size was known, or nothing was written), FULL, IO. */
+/* Ends a snapshot that was begun without a size, and sets the size and digest in *snapshot.
+ * dgraft_storage_snapshot_check may then be called. Returns OK; MISUSE if the size was known, or nothing was written;
+ * or FULL or IO, after which the snapshot is discarded. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_storage_snapshot_seal(struct dgraft_storage *storage,
                                                                 enum dgraft_snapshot_draft which,
                                                                 struct dgraft_snapshot *snapshot,
                                                                 struct dgraft_why *why);
 
-/* Copies bytes of an unpublished snapshot. Returns OK, MISUSE (there are fewer), IO. */
+/* Copies `size` bytes of an unpublished snapshot, from `offset` on. Returns OK, MISUSE (not all of these bytes have
+ * been written), IO. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_storage_snapshot_reread(struct dgraft_storage *storage,
                                                                   enum dgraft_snapshot_draft which, uint64_t offset,
                                                                   void *bytes, size_t size, struct dgraft_why *why);
 
-/* Reads back a part of what was written. *done is set when all of it was read and matches the digest. Returns OK; IO;
- * or DAMAGED: it does not match, and was removed. */
+/* Reads back the next part of an unpublished snapshot. Sets *done when the whole snapshot has been read and matches its
+ * digest. Returns OK; MISUSE if the snapshot is not completely written; or IO, NO_MEMORY or DAMAGED (the digest does
+ * not match), after which the snapshot is discarded. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_storage_snapshot_check(struct dgraft_storage *storage,
                                                                  enum dgraft_snapshot_draft which, bool *done,
                                                                  struct dgraft_why *why);
 
-/* Gives a checked snapshot its final name, durably. From then on a start finds it. A received snapshot is removed
- * instead if the newest one has the same position. Returns OK, IO, FULL. */
+/* Gives a checked snapshot its final name, durably, so that the next start finds it. A received snapshot is discarded
+ * instead if the storage's newest snapshot has the same position. Returns OK, MISUSE (no snapshot was begun), IO,
+ * FULL. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_storage_snapshot_publish(struct dgraft_storage *storage,
                                                                    enum dgraft_snapshot_draft which,
                                                                    struct dgraft_why *why);
 
-/* Makes the published snapshot the newest in the storage, unless there is a newer one. A snapshot that this node made
- * also replaces a damaged one of the same position. Only for the owner. */
+/* Makes a published snapshot the storage's newest, unless there is a newer one. A snapshot that this node made also
+ * replaces a damaged one of the same position. dgraft_storage_drop later deletes the older of two snapshots. Only for
+ * the owner thread. */
 void dgraft_storage_snapshot_adopt(struct dgraft_storage *storage, enum dgraft_snapshot_draft which);
 
-/* Copies bytes of the newest snapshot. *got says how many; it is less than `size` only at the end. Returns OK, GONE (no
- * snapshot), IO. Only for the owner. */
+/* Copies bytes of the newest snapshot, from `offset` on. *got says how many; it is less than `size` only at the
+ * snapshot's end. Returns OK, GONE (there is no snapshot), IO. Only for the owner thread. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_storage_snapshot_read(struct dgraft_storage *storage, uint64_t offset,
                                                                 void *bytes, size_t size, size_t *got,
                                                                 struct dgraft_why *why);
 
-/* As dgraft_storage_snapshot_read, but of the snapshot's file, which begins with a header. */
+/* As dgraft_storage_snapshot_read, but copies bytes of the snapshot's whole file: offset 0 is the file's header. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_storage_snapshot_copy(struct dgraft_storage *storage, uint64_t offset,
                                                                 void *bytes, size_t size, size_t *got,
                                                                 struct dgraft_why *why);
 
-/* Reads a part of the newest snapshot, which must exist, to check whether it is still intact. *done is set when all of
- * it was read. Returns OK; DAMAGED if it is damaged or missing; IO, NO_MEMORY. After *done or a failure the next call
- * begins again. Runs on the thread that works on snapshots. */
+/* Reads the next part of the newest snapshot, which must exist, to check whether it is still intact. Sets *done when
+ * the whole snapshot has been read. Returns OK; DAMAGED if the snapshot is damaged or missing; IO, NO_MEMORY. After
+ * *done or a failure, the next call begins again. Runs on the thread that works on snapshots. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_storage_snapshot_prove(struct dgraft_storage *storage, bool *done,
                                                                  struct dgraft_why *why);
 
-/* Returns the newest snapshot; all zero: none. Only for the owner. */
+/* Returns the newest snapshot; all zero: none. Only for the owner thread. */
 struct dgraft_snapshot dgraft_storage_snapshot(const struct dgraft_storage *storage);
 
-/* Plans a step of the scrub, which reads the log and the newest snapshot to check whether they are still intact. Reads
- * no file. Returns false at the end of a pass; the next call begins another pass. Only for the owner. */
+/* Plans a step of the scrub, which reads the log and the newest snapshot to check whether they are still intact.
+ * Planning reads no file. Returns true if dgraft_storage_scrub should be called. Returns false if the storage has
+ * halted, and at the end of a pass; the next call then begins another pass. Only for the owner thread. */
 bool dgraft_storage_scrub_plan(struct dgraft_storage *storage);
 
-/* Reads the planned part, about 256 KiB, and checks it as dgraft_storage_read does, including the segments' headers.
- * Call it once for each plan, on any thread, also during perform, but not during dgraft_storage_drop or work on
- * snapshots. Returns OK; DAMAGED: dgraft_storage_reopen finds out what is lost; IO, NO_MEMORY: the rest of this plan is
- * skipped. */
+/* Reads the part that dgraft_storage_scrub_plan has planned, about 256 KiB. Checks records as dgraft_storage_read does,
+ * and also the segments' headers and the snapshot's digest. Call this function once for each plan, on any thread, also
+ * during dgraft_storage_perform, but not during dgraft_storage_drop or work on snapshots. Returns OK; DAMAGED:
+ * dgraft_storage_reopen finds out what is lost; IO, NO_MEMORY: the rest of this plan is skipped. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_storage_scrub(struct dgraft_storage *storage, struct dgraft_why *why);
 
-/* Returns whether the last step of the scrub read the snapshot, not the log. Only for the owner. */
+/* Returns whether the last step of the scrub read the snapshot, not the log. Only for the owner thread. */
 bool dgraft_storage_scrubs_snapshot(const struct dgraft_storage *storage);
 
-/* Forgets all segments whose entries are at or below `index`, up to which a snapshot must hold the state, and older
- * snapshots. dgraft_storage_drop deletes their files. Only for the owner. */
+/* Removes from the log, in memory, the segments that have only entries at or below `index`. The newest segment stays,
+ * and so do entries after the newest snapshot. dgraft_storage_drop then removes the files. Does nothing while a write
+ * is in progress, or while segments of an earlier call wait to be dropped. Only for the owner thread. */
 void dgraft_storage_forget(struct dgraft_storage *storage, dgraft_index index);
 
-/* Deletes the file of one forgotten segment or snapshot, the oldest first; a large snapshot takes several calls.
- * Returns whether there is more to do. If it fails, a later call or start deletes them. After a failed write it only
- * frees the rest of a snapshot that it has begun to delete. */
+/* Removes one file that is no longer needed: a superseded snapshot, or else the oldest segment that
+ * dgraft_storage_forget has removed from the log. A large snapshot takes several calls. A segment is deleted, reused as
+ * a spare, or kept for `keep_log_ns`. Returns whether there is more to do. If a file cannot be removed, it is tried
+ * again later, or after the next start. After a failed write, unless that only lacked disk space, file descriptors or
+ * memory, this function only frees the rest of a snapshot that it has begun to delete. */
 bool dgraft_storage_drop(struct dgraft_storage *storage);
 
-/* Returns the index of the newest MEMBERSHIP entry in the log at or below `index`; 0: none. Only for the owner. */
+/* Returns the index of the log's last MEMBERSHIP entry at or before `index`, or 0. Only for the owner thread. */
 dgraft_index dgraft_storage_membership_at(const struct dgraft_storage *storage, dgraft_index index);
 
+/* The result of dgraft_storage_stats. Counters begin at 0 when the storage is opened. */
 struct dgraft_storage_stats {
     uint64_t writes; /* batches written to the log */
     uint64_t syncs;
     uint64_t system_calls;
     uint64_t bytes_written;
-    uint64_t segments;
-    uint64_t spares;      /* segments prepared besides the next one */
-    uint64_t spares_late; /* segments that had to be made on the commit path, because none was prepared */
-    uint64_t segments_dropped;
-    uint64_t index_bytes;  /* memory used by the sparse index */
-    uint64_t scrub_passes; /* complete passes since the storage was opened */
+    uint64_t segments;         /* sequence number of the log's newest segment; not a count of files */
+    uint64_t spares;           /* segments prepared besides the next one */
+    uint64_t spares_late;      /* segments that had to be made on the commit path, because none was prepared */
+    uint64_t segments_dropped; /* segments that dgraft_storage_drop has removed */
+    uint64_t index_bytes;      /* memory used by the log's sparse index */
+    uint64_t scrub_passes;     /* complete passes of the scrub */
     uint64_t scrubbed_bytes;
-    uint64_t segments_reused; /* of those dropped: kept for the log to write over */
+    uint64_t segments_reused; /* how many of `segments_dropped` became spares, for the log to overwrite */
 };
 void dgraft_storage_stats(const struct dgraft_storage *storage, struct dgraft_storage_stats *stats);
 
-/* Marks the floor with an empty batch, unless the storage is poisoned or the floor is marked already, and closes
- * everything. NULL is ignored. Returns OK or the result of the last write; the storage is closed in any case. */
+/* Appends an empty batch, which records that all earlier entries are durable, and closes the storage. Skips that batch
+ * after a failed write, while a write is in progress, or if the entries are already recorded as durable. NULL is
+ * ignored. Returns OK, POISONED (this or an earlier write failed) or NO_MEMORY; the storage is closed in any case. */
 enum dgraft_status dgraft_storage_close(struct dgraft_storage *storage, struct dgraft_why *why);
 
-/* Closes the storage without writing anything, as a crash would. For tests, and after POISONED. */
+/* Closes the storage without writing anything, as a crash would. For tests, and for a storage that has halted. NULL is
+ * ignored. */
 void dgraft_storage_abandon(struct dgraft_storage *storage);
 
 #ifdef __cplusplus
