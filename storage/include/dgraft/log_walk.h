@@ -12,55 +12,60 @@ extern "C" {
 
 struct dgraft_walk; /* opaque */
 
+/* What a step of a walk has found. */
 enum dgraft_walked {
     DGRAFT_WALKED_ENTRY = 1,   /* a valid entry */
     DGRAFT_WALKED_DAMAGED = 2, /* entries that were stored and cannot be read */
     DGRAFT_WALKED_GONE = 3,    /* entries whose segment was removed meanwhile: a newer snapshot holds them */
-    DGRAFT_WALKED_UNKNOWN = 4, /* the log's end was lost: there may have been entries from `first` on */
-    DGRAFT_WALKED_END = 5      /* there are no entries from `first` on */
+    DGRAFT_WALKED_UNKNOWN = 4, /* the log's end was lost: there may have been entries from the step's `first` on */
+    DGRAFT_WALKED_END = 5      /* there are no entries from the step's `first` on */
 };
 
-/* One entry, or a range of entries that all have the same result. */
+/* The result of dgraft_walk_next: one entry, or a range of entries that all have the same result. */
 struct dgraft_walk_step {
     enum dgraft_walked what;
-    dgraft_index first;
-    dgraft_index last;
-    /* For an ENTRY: views that are valid until the next call for this walk. */
+    dgraft_index first; /* index of the entry, or of the first entry of the range */
+    dgraft_index last;  /* index of the last entry of the range; UINT64_MAX for END and UNKNOWN */
+    /* For an ENTRY: the decoded record. Its payload is a view, valid until the next call for this walk. */
     struct dgraft_record record;
-    const uint8_t *bytes; /* the framed record, identical on every member */
-    size_t size;
-    uint64_t sequence; /* of its segment */
-    uint64_t offset;   /* in the segment's file */
+    /* For an ENTRY: the framed record, identical on every member. A view, valid until the next call for this walk. */
+    const uint8_t *bytes;
+    size_t size;       /* for an ENTRY: length of `bytes` */
+    uint64_t sequence; /* for an ENTRY: sequence number of the entry's segment */
+    uint64_t offset;   /* for an ENTRY: offset of the record in the segment's file */
 };
 
-/* Inspects a directory, with the results of dgraft_inspect, and remembers the places of its entries: about 40 bytes of
- * memory for 64 KiB of log. `directory` may also be a snapshot file, which has no entries. If a start would refuse the
- * directory, the walk ends before the first damage, with UNKNOWN. *walk begins before the first entry and belongs to
- * the caller. */
+/* Inspects a directory as dgraft_inspect does, with the same results, and opens a walk through its entries. The walk
+ * remembers where they are: about 40 bytes of memory for 64 KiB of log. `directory` may also be a snapshot file, which
+ * has no entries. If a start would refuse the directory because its log is damaged, the walk has only the entries
+ * before the first damage that are known to be committed, and ends with UNKNOWN. *walk begins before the first entry;
+ * free it with dgraft_walk_close. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_walk_open(struct dgraft_fs *fs, const char *directory,
                                                     const struct dgraft_inspect_visitor *visitor,
                                                     struct dgraft_inspect_summary *summary, struct dgraft_walk **walk,
                                                     struct dgraft_why *why);
 
-/* Opens the files of the entries from `first` on, at most 64 of them, and keeps them open until the walk is closed, so
- * that they can be read after a running node has removed them. Returns false if one of these entries is damaged or
- * gone, or the log's end is lost. */
+/* Moves the walk to index `first`, and opens up to 64 segments that hold the entries from there on. They stay open
+ * until the walk is closed, so they can be read even after a running node has removed them. Returns false if an entry
+ * from `first` on is known to be damaged or gone, or if the log's end is lost. */
 DGRAFT_MUST_USE bool dgraft_walk_hold(struct dgraft_walk *walk, dgraft_index first);
 
 /* Frees a walk. NULL is ignored. */
 void dgraft_walk_close(struct dgraft_walk *walk);
 
-/* Moves to the first entry in force at or after an index. */
+/* Moves the walk, so that dgraft_walk_next continues with the first current entry at or after `index`. Entries that
+ * were truncated or replaced are not current. */
 void dgraft_walk_seek(struct dgraft_walk *walk, dgraft_index index);
 
-/* Returns the next entry or range. After the end it returns END again each time. Results are OK, READ_ONLY, IO,
- * NO_MEMORY. Memory is bounded by the largest record. */
+/* Sets *step to the next entry or range of entries. At the log's end, every call gives the same step: END or UNKNOWN.
+ * Returns OK, READ_ONLY, IO or NO_MEMORY. The memory that it needs is bounded by the largest record. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_walk_next(struct dgraft_walk *walk, struct dgraft_walk_step *step,
                                                     struct dgraft_why *why);
 
-/* Returns the index of the newest MEMBERSHIP entry in force at or before `index`; if there is none, of the first one
- * after it; 0 if none can be read. */
+/* Returns the index of the last readable MEMBERSHIP entry at or before `index`, or 0. */
 dgraft_index dgraft_walk_membership(const struct dgraft_walk *walk, dgraft_index index);
+
+/* Returns the index of the first readable MEMBERSHIP entry after `index`, or 0. */
 dgraft_index dgraft_walk_membership_after(const struct dgraft_walk *walk, dgraft_index index);
 
 #ifdef __cplusplus
