@@ -33,57 +33,69 @@
 extern "C" {
 #endif
 
+/* The arguments of dgraft_restore. */
 struct dgraft_restore {
-    const char *directory;                      /* the directory to make: it must not exist, or be empty */
-    const char *cluster;                        /* the new cluster's name */
-    const char *members;                        /* the new cluster's initial members, as for dgraft_node_format: the
-                                                   same list for each of them */
+    const char *directory; /* the directory to make: it must not exist, or be empty */
+    const char *cluster;   /* the new cluster's name */
+    /* The new cluster's initial members, as for dgraft_node_format. Give each of them the same list. */
+    const char *members;
     dgraft_node_id node;                        /* the initial member whose directory this is */
     const struct dgraft_state_machine *machine; /* holds the state, and can save it; borrowed for the call */
-    /* A number that says where the state comes from. Each initial member's directory is made separately. Directories
-     * made with different numbers belong to different clusters and refuse each other. */
+    /* A number that says where the state comes from, usually that of dgraft_restore_origin. Each initial member's
+     * directory is made separately. Directories made with different numbers belong to different clusters and refuse
+     * each other. */
     uint64_t origin;
-    /* A hash of the state: equal for equal states. Initial members with different fingerprints refuse each other even
-     * if their origin is the same, as for two clusters that one script has set up. 0: if this thread's last
-     * dgraft_stored_state_load filled the machine and gave this origin, the log that it read is the fingerprint;
-     * otherwise only origins are compared. */
+    /* A hash of the state, equal for equal states. Initial members with different hashes refuse each other even if
+     * their `origin` is the same, as it is for two clusters that one script has set up. 0: if this thread's last
+     * dgraft_stored_state_load or _load_to filled `machine`, and its result has this `origin`, the hash is derived from
+     * the files that were loaded; otherwise only origins are compared. */
     uint64_t fingerprint;
     const char *program; /* your program's name, as in struct dgraft_node_options; NULL: none */
-    uint32_t version;    /* of the new cluster's commands: that in struct dgraft_stored_state; 0: 1 */
-    /* The state's digest, if the machine cannot compute it. 0: as for `fingerprint`, the one that was loaded is carried
-     * over, unless commands were applied after it. */
+    uint32_t version;    /* the new cluster's command version: `version` of struct dgraft_stored_state; 0: 1 */
+    /* The state's digest, if the machine cannot compute it. 0: if this thread's last dgraft_stored_state_load or
+     * _load_to filled `machine`, and its result has this `origin`, the digest of the loaded snapshot is used, unless
+     * commands were applied after that snapshot or its command version is not `version`. */
     uint64_t digest;
-    /* The `end` of the loaded state: the new cluster continues indexes, terms and log time after it. Versions before
-     * 0.3.0 refuse such a directory. All zero: it counts from the beginning, and `why` has a warning after OK. */
+    /* The `end` of struct dgraft_stored_state: the new cluster continues indexes, terms and log time after it. Versions
+     * before 0.3.0 refuse such a directory. All zero: the new cluster counts from the beginning, and dgraft_restore
+     * returns OK with a warning in `why`. */
     struct dgraft_log_point continues;
-    uint64_t skip; /* begins this many indexes higher, in case the old cluster went on after its files end */
+    /* The new log begins this many indexes after `continues`, in case the old cluster wrote entries that the files
+     * lack. Requires `continues`, and the resulting index may be at most 10^15. */
+    uint64_t skip;
 };
 
 /* Returns whether a state that dgraft_stored_state_load loaded from `path` certainly has every write that its cluster
- * confirmed: `path` is the undamaged directory of the only voter, or a snapshot file outside of a node's directory,
- * which counts as a backup of one moment. Otherwise `why` says what may be missing. Nothing can tell that a directory
- * is an old copy. If the code in `why` is UNSUPPORTED, the state is suspect: it may be wrong, and not only incomplete.
- * Reads a directory once more. */
+ * confirmed. That is so if `path` is the undamaged directory of the only voter, that voter's snapshot file if its log
+ * has no later entry, or a snapshot file outside a node's directory, which counts as a backup of one moment. An old
+ * copy of a directory cannot be told from the original.
+ *
+ * After false, `why` says what may be missing. If its code is UNSUPPORTED, the state is suspect: it may have diverged,
+ * and not only be incomplete. Cost: a directory is read once more. */
 DGRAFT_MUST_USE bool dgraft_restore_is_complete(struct dgraft_fs *fs, const char *path,
                                                 const struct dgraft_inspect_summary *summary,
                                                 const struct dgraft_position *applied, struct dgraft_why *why);
 
-/* The same for dgraft_stored_state_load_to: returns whether the state certainly has every confirmed write within the
- * limits, and no other. Any member's directory proves that for a limit up to which it knows the log to be committed. */
+/* Returns whether a state that dgraft_stored_state_load_to loaded certainly has every confirmed write within the limits
+ * of `source`, and no other write. Any member's directory proves that if it records the log as committed up to the
+ * limit. Sets `why` as dgraft_restore_is_complete does, but accepts a suspect state if `accept_suspect` is set. */
 DGRAFT_MUST_USE bool dgraft_restore_is_complete_to(struct dgraft_fs *fs, const struct dgraft_stored_source *source,
                                                    const struct dgraft_stored_state *state, struct dgraft_why *why);
 
-/* Returns the origin of a state that dgraft_stored_state_load loaded. It is the same for all files of one cluster from
- * which the same entries were applied. */
+/* Returns the `origin` for struct dgraft_restore of a state that dgraft_stored_state_load or _load_to loaded. The
+ * result is the same for all files of one cluster from which the same entries were applied. */
 uint64_t dgraft_restore_origin(const struct dgraft_inspect_summary *summary, const struct dgraft_position *applied);
 
-/* Makes the directory of an initial member whose log begins after a snapshot of the machine's state. The directory is
- * valid only when it is complete and synced. Until then its files are in DIRECTORY/partial, and finally some of them
- * beside it: they are removed after a failure, or by the next call if the process was killed. The new cluster has
- * identities of its own, and no client sessions. Returns OK; CONFIG, also if a call that was killed had just finished
- * the directory; UNSUPPORTED: the machine cannot save its state, or failed to, or this thread's last load gave this
- * origin and a suspect state, without `accept_suspect`; or as dgraft_node_format. Takes the time to write the state and
- * read it back. */
+/* Makes the directory of an initial member whose log begins after a snapshot of the machine's state. The new cluster
+ * has identities of its own, and no client sessions. Takes the time to write the state and read it back.
+ *
+ * The directory is valid only when it is complete and synced. Its files are written in DIRECTORY/partial, and moved up
+ * at the end. A failure before that move removes them. If the move fails or the process is killed, the next call
+ * removes them.
+ *
+ * Returns OK; CONFIG for invalid arguments or a directory that is not empty, even if a call that was killed had just
+ * finished it; UNSUPPORTED if the machine cannot save its state or fails to, or if this thread's last load gave this
+ * origin and a suspect state, without `accept_suspect`; or as dgraft_node_format. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_restore(const struct dgraft_restore *what, struct dgraft_why *why);
 
 #ifdef __cplusplus

@@ -9,9 +9,9 @@
 extern "C" {
 #endif
 
-/* Reads the members from the file at `path`, whose snapshot holds all entries up to `last`. *index is that of the entry
- * that named them. It does not check whether the file is intact: dgraft_inspect does. Returns false if the file does
- * not name any members. */
+/* Reads the members from the snapshot file at `path`, whose last entry is `last`. Sets *index to the index of the
+ * MEMBERSHIP entry that listed them. Does not check whether the file is intact: dgraft_inspect does that. Returns false
+ * if the file cannot be read, or has no valid list of members. */
 bool dgraft_snapshot_members_in(struct dgraft_fs *fs, const char *path, dgraft_index last,
                                 struct dgraft_members *members, dgraft_index *index);
 
