@@ -1,6 +1,7 @@
-/* A reference-counted buffer for received bytes. To use a view after a call, take a reference.
+/* A reference-counted buffer for received bytes. To use the bytes after the call that delivered them,
+ * take a reference.
  *
- * One thread takes and releases all references. */
+ * The count is not atomic: one thread must take and release all references. */
 #ifndef DGRAFT_BUFFER_H
 #define DGRAFT_BUFFER_H
 
@@ -19,8 +20,8 @@ struct dgraft_buffer {
     size_t capacity;
     uint32_t references;
     void (*free)(struct dgraft_buffer *buffer); /* called when the last reference is released */
-    void *owner;                                /* used by `free` */
-    struct dgraft_buffer *next;                 /* for the owner's list of unused buffers */
+    void *owner;                                /* context for the `free` callback */
+    struct dgraft_buffer *next;                 /* link in the owner's list of unused buffers */
 };
 
 /* Allocates a buffer from the heap with one reference. Returns NULL if there is no memory. */
@@ -34,7 +35,7 @@ static inline struct dgraft_buffer *dgraft_buffer_keep(struct dgraft_buffer *buf
     return buffer;
 }
 
-/* Releases one reference; the last one frees the buffer. NULL is ignored. */
+/* Releases one reference, and calls the buffer's `free` callback if it was the last. NULL is ignored. */
 static inline void dgraft_buffer_release(struct dgraft_buffer *buffer)
 {
     if (buffer == NULL) {

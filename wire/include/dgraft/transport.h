@@ -19,49 +19,59 @@ extern "C" {
 /* The address that a datagram came from or is sent to: opaque, compared by its bytes. 28 bytes hold a sockaddr_in6. */
 struct dgraft_address {
     uint8_t bytes[32];
-    uint32_t size;  /* 0: none */
-    uint32_t key;   /* on a sealed transport with two keys: the name of the key that sealed the datagram
-                      (dgraft_key_name), so that the answer is sealed with the same; 0: the first key */
-    bool opens_aes; /* on a sealed transport: the sender of the datagram also opens AES-256-GCM */
-    bool monitor;   /* on a sealed transport: the sender has only the monitors' key */
-    bool caller;    /* the same for the callers' key */
+    uint32_t size; /* number of `bytes` in use; 0: no address */
+    /* On a sealed transport: the name (dgraft_key_name) of the key that sealed the received datagram, so that the
+     * answer is sealed with the same key. 0: seal with the first key. */
+    uint32_t key;
+    bool opens_aes; /* on a sealed transport: the sender of the datagram can also open AES-256-GCM */
+    bool monitor;   /* on a sealed transport: the datagram was sealed with the monitors' key */
+    bool caller;    /* on a sealed transport: the datagram was sealed with the callers' key */
 };
 
 /* The kind of a message, for transports that can match a question with its answers. Others treat all as ONE_WAY. */
 enum dgraft_send_class {
     DGRAFT_SEND_ONE_WAY = 1,
-    DGRAFT_SEND_QUESTION = 2,
-    DGRAFT_SEND_ANSWER = 3 /* `token` came with the question; if it is 0 or expired, the answer is sent as ONE_WAY */
+    DGRAFT_SEND_QUESTION = 2, /* a message that expects answers, such as a vote request */
+    /* The answer to a QUESTION, with the `token` that came with it. If the token is 0 or has expired, the answer is
+     * sent as ONE_WAY. */
+    DGRAFT_SEND_ANSWER = 3
 };
 
-/* How long the bytes of the pieces stay valid and unchanged. */
+/* How long the bytes that dgraft_outgoing.pieces points to stay valid and unchanged. */
 enum dgraft_piece_life {
     DGRAFT_PIECES_FOR_CALL = 0,   /* borrowed for the call: a transport with a queue must copy them, or flush */
     DGRAFT_PIECES_UNTIL_FLUSH = 1 /* retained until the next flush or close: the transport need not copy them */
 };
 
+/* A datagram to send, or several of equal size, and their receivers. */
 struct dgraft_outgoing {
-    dgraft_node_set to; /* the peers to send to; 0: send to `address` */
-    struct dgraft_address address;
+    dgraft_node_set to;            /* the peers to send to; 0: send to `address` */
+    struct dgraft_address address; /* the receiver if `to` is 0 */
     enum dgraft_send_class class_;
-    uint64_t token;             /* of an answer */
-    uint64_t answers_within_ns; /* for a question: later answers are useless; 0: unknown. Only a hint */
-    const struct iovec *pieces; /* the array is borrowed for the call; `life` says how long the bytes are */
+    uint64_t token; /* for an ANSWER: the token of the datagram that it answers */
+    /* For a QUESTION: answers that take longer than this are useless; 0: unknown. It is only a hint, and the library's
+     * transports ignore it. */
+    uint64_t answers_within_ns;
+    /* The bytes to send, in order. The array is borrowed for the call; `life` says how long the bytes stay valid. */
+    const struct iovec *pieces;
     size_t piece_count;
     enum dgraft_piece_life life;
-    size_t segment_bytes; /* 0: send one datagram. Otherwise the pieces are split into datagrams of this size, the last
-                             of which may be shorter: a transport with segmentation sends them with one system call */
-    bool singly; /* set for repetitions: no datagram of these is passed to the system in a batch with others, because
-                    some hosts silently drop such batches */
+    /* 0: send one datagram. Otherwise the pieces are split into datagrams of this size, the last of which may be
+     * shorter. A transport with segmentation offload sends them with one system call. */
+    size_t segment_bytes;
+    /* Keeps these datagrams out of segmentation offload batches, which some hosts silently drop. Set it for
+     * retransmissions. */
+    bool singly;
 };
 
+/* A received datagram. */
 struct dgraft_datagram {
     const uint8_t *bytes; /* view into buffer */
     size_t size;
-    struct dgraft_buffer *buffer; /* one reference, which the receiver must release */
+    struct dgraft_buffer *buffer; /* one reference, which the receiver must release; may be NULL if `size` is 0 */
     struct dgraft_address source;
-    uint64_t token;              /* of a question; 0 none */
-    enum dgraft_refusal refusal; /* not ACCEPT: the transport refused this datagram for this reason; it is empty then */
+    uint64_t token;              /* for a QUESTION: the token to send with the answer; 0: none */
+    enum dgraft_refusal refusal; /* ACCEPT, or why the transport refused this datagram, which is then empty */
 };
 
 struct dgraft_transport_stats {
@@ -69,39 +79,47 @@ struct dgraft_transport_stats {
     uint64_t sent_bytes;
     uint64_t received_datagrams;
     uint64_t received_bytes;
-    uint64_t send_failures;    /* refused by the operating system, and lost */
-    uint64_t dropped_overflow; /* lost because a receive buffer was full, as far as the transport knows */
+    uint64_t send_failures;    /* datagrams that could not be sent, and were lost */
+    uint64_t dropped_overflow; /* datagrams lost because a receive buffer was full, as far as the transport knows */
     uint64_t system_calls;
-    uint32_t receive_buffer_bytes; /* size that the system granted, in the terms of the requested one; 0: unknown */
+    /* Size of the receive buffer that the system granted; 0: unknown. It is half of what Linux reports, so that it can
+     * be compared with the requested size. */
+    uint32_t receive_buffer_bytes;
+    /* Size of the send buffer that the system granted, halved like `receive_buffer_bytes`; 0: unknown. */
     uint32_t send_buffer_bytes;
-    dgraft_node_set
-        unreachable; /* a hint: peers that the network reported as unreachable, and that were not heard since */
+    /* Peers that the network has reported as unreachable, and that have not been heard since. It is only a hint. */
+    dgraft_node_set unreachable;
     dgraft_node_set hears_group;     /* peers that a datagram to the multicast group reaches; empty without a group */
     dgraft_time_ns majority_trip_ns; /* time within which enough peers for a majority answer; 0: unknown */
     dgraft_node_set unresolved;      /* peers whose names cannot be looked up */
     bool probes;                     /* the transport probes all peers regularly, even if there is nothing to send */
-    uint8_t probes_heard[DGRAFT_NODE_ID_MAX]; /* by id - 1: probes and answers from each peer, modulo 256 */
+    uint8_t probes_heard[DGRAFT_NODE_ID_MAX]; /* at [id - 1]: count of that peer's probes and answers, modulo 256 */
 };
 
 struct dgraft_sealer;
 
 struct dgraft_transport {
     const struct dgraft_transport_ops *ops;
-    size_t datagram_bytes_max; /* size of the largest datagram that it can send to any address */
-    /* Size of the largest datagram that reaches all peers in one piece. It may change with every flush and receive;
-     * larger datagrams that were made before that are still sent. 0: unknown, use datagram_bytes_max */
+    /* Size of the largest datagram that the transport can send to every address. */
+    size_t datagram_bytes_max;
+    /* Size of the largest datagram that reaches all peers without IP fragmentation. It may change with every flush and
+     * receive; larger datagrams that were made before that are still sent. 0: unknown, use datagram_bytes_max. */
     size_t peer_bytes_max;
-    bool one_send_for_all; /* sending to a set costs as much as to one peer; other peers may hear it */
+    bool one_send_for_all; /* sending to a set of peers costs as much as to one; other peers may hear it */
     bool overhears;        /* datagrams for other peers may arrive here, too */
-    bool encrypted;
-    const struct dgraft_sealer *sealer; /* marks the transport's own datagrams, to prove that they come from a peer.
-                                           NULL: they have no mark */
-    uint32_t on_way_max; /* how many messages to one peer may be under way before further ones are lost; 0: unknown */
-    const struct dgraft_sealer *other_sealer; /* marks made with it are accepted, too; NULL: none */
-    uint32_t keys[2]; /* names of a sealed transport's keys: the first one seals, both open; 0: none */
+    bool encrypted;        /* this is a sealed transport (sealing.h) */
+    /* Makes the MACs that prove that the transport's own datagrams, such as probes, come from a peer. NULL: they have
+     * no MAC. */
+    const struct dgraft_sealer *sealer;
+    /* How many messages to one peer may be in flight before further ones are lost; 0: unknown. */
+    uint32_t on_way_max;
+    /* The sealer of a second key, whose MACs are accepted as well as those of `sealer`; NULL: none. */
+    const struct dgraft_sealer *other_sealer;
+    /* The names (dgraft_key_name) of a sealed transport's `key` and `other_key`; 0: none. */
+    uint32_t keys[2];
 };
 
-/* Returns how large datagrams to peers should be. */
+/* Returns the size that datagrams to peers should not exceed. */
 static inline size_t dgraft_transport_peer_bytes(const struct dgraft_transport *transport)
 {
     return transport->peer_bytes_max != 0 ? transport->peer_bytes_max : transport->datagram_bytes_max;
@@ -110,16 +128,17 @@ static inline size_t dgraft_transport_peer_bytes(const struct dgraft_transport *
 /* What a transport has learned about a peer's port. */
 enum dgraft_port_report {
     DGRAFT_PORT_NO_NEWS = 0,
-    DGRAFT_PORT_SUSPECT = 1, /* the network refused some datagram to it; anybody can forge such a report */
+    DGRAFT_PORT_SUSPECT = 1, /* the network refused some datagram to the port; anybody can forge such a report */
     DGRAFT_PORT_CLOSED = 2,  /* the network refused the probe, and quoted its random bytes */
     DGRAFT_PORT_OPEN = 3     /* the peer answered the probe */
 };
 
 struct dgraft_transport_ops {
     const char *name; /* such as "udp" */
-    /* Adds a peer or changes its address. `text` has the transport's form of address ("127.0.0.1:7001",
-     * "[::1]:7001"). Returns UNSUPPORTED for an IPv6 link-local address if only udp can use it. */
+    /* Adds a peer or changes its address. `text` is an address in the transport's own form, such as "127.0.0.1:7001" or
+     * "[::1]:7001". Bus and survey return UNSUPPORTED for an IPv6 link-local address, which only udp can use. */
     enum dgraft_status (*peer_add)(struct dgraft_transport *transport, dgraft_node_id id, const char *text);
+    /* Forgets a peer and its address. An unknown id is ignored. */
     void (*peer_remove)(struct dgraft_transport *transport, dgraft_node_id id);
     /* Writes a peer's address, for fragments and answers. Returns false if there is no such peer. */
     bool (*peer_address)(const struct dgraft_transport *transport, dgraft_node_id id, struct dgraft_address *out);
@@ -130,14 +149,16 @@ struct dgraft_transport_ops {
     /* Passes everything queued to the operating system. Pieces sent with UNTIL_FLUSH must not be freed or changed
      * before this. Afterwards the transport never reads them again, even if sending failed. */
     void (*flush)(struct dgraft_transport *transport);
-    /* Takes up to `count` datagrams without waiting; returns how many. Each has a reference to release. If this returns
-     * `count`, there may be more, although the descriptor does not show it, because the transport may have read several
-     * at once: wait for the descriptor only after a smaller result. */
+    /* Takes up to `count` datagrams without waiting, and returns how many. The caller must release each one's buffer.
+     * If the result is `count`, more may be waiting although the descriptor does not show it, because the transport may
+     * have read several at once. So wait for the descriptor only after a smaller result. */
     size_t (*receive)(struct dgraft_transport *transport, struct dgraft_datagram *out, size_t count);
-    /* Returns a file descriptor that polls readable when `receive` has something; -1 if there is none. */
+    /* Returns a file descriptor that polls readable when `receive` has a datagram; -1 if the transport has no
+     * descriptor. */
     int (*descriptor)(const struct dgraft_transport *transport);
     /* Writes the address that the transport listens on as text, for example with the port that the system chose. */
     void (*local_address)(const struct dgraft_transport *transport, char *text, size_t text_bytes);
+    /* Copies the transport's current statistics to *stats. */
     void (*stats)(const struct dgraft_transport *transport, struct dgraft_transport_stats *stats);
     /* Closes the transport. Queued datagrams that were not flushed are lost, and their pieces are not read. */
     void (*close)(struct dgraft_transport *transport);
@@ -145,58 +166,67 @@ struct dgraft_transport_ops {
      * this peer. NULL: the transport does not need this. */
     void (*peer_heard)(struct dgraft_transport *transport, dgraft_node_id id, const struct dgraft_address *source);
     /* Sends a probe with random bytes at once, to find out whether a process still listens at a peer's port. Another
-     * call for the same peer repeats the probe. Id 0, or another peer, ends it: its reports no longer count. NULL: the
-     * transport cannot tell, and a crashed leader is replaced after the election timeout. */
+     * call for the same peer repeats the probe. A call with id 0 or another peer ends the probe, and reports about it
+     * no longer count. NULL: the transport cannot tell, and a crashed leader is replaced only after the election
+     * timeout. */
     void (*port_probe)(struct dgraft_transport *transport, dgraft_node_id id);
-    /* Returns what `receive` has learned about this peer's port since the last call, and forgets the news about all
-     * peers. The id may be 0. NULL if port_probe is. */
+    /* Returns what `receive` has learned about this peer's port since the last call, and clears the reports about all
+     * peers. With id 0 it only clears them. NULL if `port_probe` is NULL. */
     enum dgraft_port_report (*port_report)(struct dgraft_transport *transport, dgraft_node_id id);
-    /* As peer_add, for an address that stands in for the peer's own: its name is still looked up, for `unresolved`.
-     * NULL: peer_add is used. */
+    /* Sends a peer's datagrams to a substitute address, given as for `peer_add`. The host name of the peer's own
+     * address is still looked up, for `unresolved` in the statistics. NULL: use `peer_add`. */
     enum dgraft_status (*peer_divert)(struct dgraft_transport *transport, dgraft_node_id id, const char *text);
     /* Returns the round trip time to a peer; 0: unknown. May be NULL. */
     dgraft_time_ns (*peer_trip_ns)(const struct dgraft_transport *transport, dgraft_node_id id);
-    /* Watches for reports of a closed port about any datagram to this peer; id 0: to none. Datagrams count as sent at
-     * `now_ns` until the next call. Returns that time for the newest one whose unguessable bytes a report has quoted
-     * since the last call; 0: none. NULL: only reports about probes count. */
+    /* Watches for "port unreachable" errors about any datagram to this peer; id 0 ends the watch. Returns the send time
+     * of the newest datagram that has caused such an error since the last call; 0: none. An error counts only if it
+     * quotes bytes that a forger cannot guess. A datagram's send time is the `now_ns` of the last call before it was
+     * sent. NULL: only errors about probes count. */
     dgraft_time_ns (*port_watch)(struct dgraft_transport *transport, dgraft_node_id id, dgraft_time_ns now_ns);
-    /* Names the current members; peers may be other nodes, too. A transport relays its clients' datagrams only to
-     * these. NULL: it relays nothing. */
+    /* Tells the transport which nodes are the current members; its peers may include other nodes. The transport relays
+     * its TCP clients' datagrams only to members. NULL: it relays nothing. */
     void (*members_set)(struct dgraft_transport *transport, dgraft_node_set members);
 };
 
 /* Writes an address as text, for messages to people. */
 void dgraft_address_text(const struct dgraft_address *address, char *text, size_t text_bytes);
 
-/* Returns ADDRESS and a sentence if the host in "[SCHEME://]HOST:PORT" is an IPv4 address in any other form than four
- * decimal numbers without leading zeros; otherwise OK. It checks nothing else. Options and dgraft_udp_resolve refuse
- * such an address. A transport accepts it for a peer, because a log of version 0.1 may hold it. */
+/* Checks the notation of an IPv4 address in "[SCHEME://]HOST:PORT". Returns ADDRESS and a sentence in `why` if the host
+ * is numeric, but not four decimal numbers from 0 to 255 without leading zeros; otherwise OK. It checks nothing else.
+ * Options and dgraft_udp_resolve refuse such an address. A transport accepts it for a peer, because a log of version
+ * 0.1 may hold it. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_address_check(const char *text, char *why, size_t why_bytes);
 
-/* Copies a member's address. If it has such a form, writes four decimal numbers instead, with the meaning that
- * inet_aton(3) gives it. */
+/* Copies a member's address to `text`. If the host is an IPv4 address in an unusual notation that inet_aton(3) reads,
+ * such as 10.0.5, the copy has the same address as four decimal numbers. */
 void dgraft_address_normalize(const char *stored, char *text, size_t text_bytes);
 
+/* Returns whether two addresses have the same `size` and `bytes`. The fields about keys are ignored. */
 bool dgraft_address_equal(const struct dgraft_address *a, const struct dgraft_address *b);
 
 struct dgraft_udp_options {
-    const char *listen;        /* "HOST:PORT", "[IPv6]:PORT"; port 0: any. NULL: this is a client, with any address.
-                                * With "udp+tcp://" before it, clients may also come by TCP, at the same port */
-    size_t datagram_bytes_max; /* at most 65,000; 0: to peers as large as their paths allow, to others 1,232 */
-    const char *multicast;     /* "GROUP:PORT", the same for all peers: a message to several peers is sent only once.
-                                  NULL: none */
-    dgraft_node_id self;       /* this node's id, for answers to probes of the group; 0: unknown */
-    uint32_t receive_buffer_bytes; /* requested size; 0: 4 MiB */
-    uint32_t send_buffer_bytes;    /* requested size; 0: 4 MiB */
-    /* Gets a sentence about a fault that only a person can fix, each once. Called on the thread that uses the
-     * transport. NULL: none */
+    /* The address to listen on: "HOST:PORT" or "[IPv6]:PORT"; port 0: any. With the prefix "udp+tcp://", clients may
+     * also connect by TCP at the same port. NULL: this is a client, and the system chooses its address. */
+    const char *listen;
+    /* Size of the largest datagram to send, at most 65,000. 0: 1,232, but a listening transport sends its peers
+     * datagrams as large as their paths allow. */
+    size_t datagram_bytes_max;
+    /* A multicast group as "GROUP:PORT", the same on all peers; NULL: none. A datagram to several peers that are known
+     * to receive the group is then sent only once, unless it is very small. */
+    const char *multicast;
+    /* This node's id, which the transport puts into its probes and its answers to probes; 0: unknown. */
+    dgraft_node_id self;
+    uint32_t receive_buffer_bytes; /* size to request for the socket's receive buffer; 0: 4 MiB */
+    uint32_t send_buffer_bytes;    /* size to request for the socket's send buffer; 0: 4 MiB */
+    /* Called with a sentence when the transport finds a fault that only a person can fix, once for each fault. It runs
+     * on the thread that uses the transport. May be NULL. */
     void (*report)(void *context, const char *text);
-    void *report_context;
+    void *report_context; /* passed to `report` */
 };
 
-/* Opens a UDP socket. A listening IPv6 socket serves IPv6 only; a client's socket reaches both families. If a name has
- * both an IPv4 and an IPv6 address, the IPv4 address is used. *why (unless NULL) gets one sentence on failure. Returns
- * OK, CONFIG, ADDRESS, ADDRESS_IN_USE, NETWORK, NO_MEMORY. */
+/* Opens a UDP transport. A listening IPv6 socket serves IPv6 only; a client's socket reaches both families. If a name
+ * has both an IPv4 and an IPv6 address, the IPv4 address is used. Returns OK, CONFIG, ADDRESS, ADDRESS_IN_USE, NETWORK
+ * or NO_MEMORY. After an error `why` has one sentence; it may be NULL if `why_bytes` is 0. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_udp_open(const struct dgraft_udp_options *options,
                                                    struct dgraft_transport **out, char *why, size_t why_bytes);
 
@@ -208,66 +238,78 @@ void dgraft_udp_close_sockets(struct dgraft_transport *transport);
 DGRAFT_MUST_USE enum dgraft_status dgraft_udp_resolve(const char *text, struct dgraft_address *out, char *why,
                                                       size_t why_bytes);
 
-/* The same for all addresses of a name, IPv4 before IPv6. *count is the space in `out` before the call, and the number
- * of addresses after it: at most 8, and 0 on failure. Returns NOT_FOUND instead of ADDRESS if the text is valid, and
- * the name service does not know the host or does not answer. */
+/* Resolves "HOST:PORT" to all its addresses, IPv4 before IPv6. *count is the space in `out` before the call, and the
+ * number of addresses after it: at most 8, and 0 on failure. A name that resolves only to 127.0.1.1, as a Debian host's
+ * own name does, also gets [::1]. Returns OK; ADDRESS if the text is invalid; or NOT_FOUND if the name service does not
+ * know the host or does not answer. After an error `why` has a sentence. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_udp_resolve_all(const char *text, struct dgraft_address *out, size_t *count,
                                                           char *why, size_t why_bytes);
 
-/* Returns whether a datagram is a probe, or the answer to one, with which udp transports find out how large datagrams
- * to peers may be. Checks only the magic. `receive` never returns them, but packet captures contain them. */
+/* Returns whether a datagram is one of the udp transport's probes, such as a path MTU probe, or the answer to one.
+ * Checks only the magic and the minimum size. Packet captures contain such datagrams, but `receive` does not return
+ * them, except that a sealed transport refuses one with a wrong MAC. */
 bool dgraft_udp_probe_claims(const uint8_t *bytes, size_t size);
 
 struct dgraft_bus_options {
-    /* "HOST:PORT" or "[IPv6]:PORT" for tcp, port 0: any; "ipc:///PATH"; "inproc://NAME" within a process; HOST:PORT
-     * after "tls+tcp://" or "ws://"; NULL: do not listen */
+    /* The address to listen on: "HOST:PORT" or "[IPv6]:PORT" for tcp, port 0: any; "tls+tcp://HOST:PORT";
+     * "ws://HOST:PORT"; "ipc:///PATH"; or "inproc://NAME" within a process. NULL: do not listen. */
     const char *listen;
-    /* This node dials peers with larger ids. Peers with smaller ids dial this node, which dials them only if it does
-     * not hear them (see peer_heard). 0: dial all peers. */
+    /* This node's id. The node dials peers with larger ids. Peers with smaller ids dial this node, which dials them
+     * only if it does not hear them (see peer_heard). 0: dial all peers. */
     dgraft_node_id self;
-    size_t datagram_bytes_max; /* limit for sent datagrams; 0: 2 MiB, the largest. Received ones may always be that
-                                  large */
-    /* For tls+tcp only; NULL: none. Names of PEM files, retained until close: this node's certificate, with its key;
-     * and the certificate of the authority that signed all nodes' certificates. Peers without a valid certificate are
-     * refused. A peer is dialed by its IP address, so its certificate matches only if it has that address as a name: as
-     * its common name or a DNS entry, not as an IP entry. */
+    /* Size of the largest datagram to send, at most 2 MiB; 0: 2 MiB. Received datagrams may always have 2 MiB. */
+    size_t datagram_bytes_max;
+    /* For tls+tcp: the name of a PEM file with this node's certificate and its key, retained until close; NULL: none. A
+     * node is dialed by its IP address, so its certificate must have that address as a name: as its common name or a
+     * DNS entry, not as an IP entry. */
     const char *tls_identity;
+    /* For tls+tcp: the name of a PEM file with the certificate of the authority that signed all nodes' certificates,
+     * retained until close; NULL: none. Peers without a valid certificate are refused. */
     const char *tls_authority;
 };
 
-/* Opens a BUS of nanomsg-next-generation. Every connected peer receives everything that is sent. Unreachable peers are
- * dialed again. Peers' addresses have the form of `listen`. nng starts threads of its own; after a fork only one of the
- * processes may use the bus. *why (unless NULL) gets one sentence on failure. Returns OK, CONFIG, ADDRESS,
- * ADDRESS_IN_USE, NETWORK, NO_MEMORY; UNSUPPORTED if the bus was left out of the build. */
+/* Opens a transport on a BUS socket of nng (nanomsg-next-generation). Every connected peer receives everything that is
+ * sent. Unreachable peers are dialed again. Peers' addresses have the form of options->listen. nng starts threads of
+ * its own; after a fork only one of the processes may use the bus. Returns OK, CONFIG, ADDRESS, ADDRESS_IN_USE, NETWORK
+ * or NO_MEMORY; UNSUPPORTED if the bus was left out of the build. After an error `why` has one sentence; it may be NULL
+ * if `why_bytes` is 0. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_bus_open(const struct dgraft_bus_options *options,
                                                    struct dgraft_transport **out, char *why, size_t why_bytes);
 
-/* Opens a bus as dgraft_bus_open does, and in addition surveys of nanomsg-next-generation for questions and their
- * answers, over connections of their own. These listen at the port 1,000 above that of the bus, or at its name followed
- * by "-survey". Options and results are those of dgraft_bus_open. */
+/* Opens a bus as dgraft_bus_open does, and also nng's survey sockets, which carry the classes QUESTION and ANSWER over
+ * connections of their own. They listen at the bus's port plus 1,000, or at its name followed by "-survey". Options and
+ * results are those of dgraft_bus_open. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_survey_open(const struct dgraft_bus_options *options,
                                                       struct dgraft_transport **out, char *why, size_t why_bytes);
 
-/* Transports within one process that share a hub, for simulators and tests. The hub calls `deliver` for each datagram
- * sent, and its owner decides whether, when and how often the datagram arrives. */
+/* Connects in-memory transports within one process, for simulators and tests. The hub's owner can decide whether, when
+ * and how often each datagram arrives: see dgraft_memory_deliver. */
 struct dgraft_memory_hub;
 
+/* Called by a memory hub for each datagram that is sent; `bytes` are borrowed for the call. The datagram arrives only
+ * if the hub's owner passes it to dgraft_memory_hub_inject, now or later. */
 typedef void dgraft_memory_deliver(void *context, const struct dgraft_address *from, const struct dgraft_address *to,
                                    const uint8_t *bytes, size_t size);
 
-/* `deliver` NULL: every datagram arrives at once and in order. */
+/* Opens a hub for in-memory transports. If `deliver` is NULL, every datagram arrives at once and in order. Returns NULL
+ * if there is no memory. */
 struct dgraft_memory_hub *dgraft_memory_hub_open(dgraft_memory_deliver *deliver, void *context);
+
+/* Frees a hub. Its transports must still be closed; datagrams that they send from now on are lost. NULL is ignored. */
 void dgraft_memory_hub_close(struct dgraft_memory_hub *hub);
 
 /* Copies a datagram into the inbox of the transport at `to`. It is lost if there is none, or if the inbox is full. */
 void dgraft_memory_hub_inject(struct dgraft_memory_hub *hub, const struct dgraft_address *from,
                               const struct dgraft_address *to, const uint8_t *bytes, size_t size);
 
-/* `name` is the transport's address, up to 31 bytes. `inbox_max` is the number of datagrams that may wait. */
+/* Opens an in-memory transport on a hub. `name` is its address: 1 to 31 printable ASCII characters. `inbox_max` is the
+ * number of datagrams that may wait to be received. Returns OK; CONFIG if a limit is 0 or too large; ADDRESS if the
+ * name is invalid; ADDRESS_IN_USE; or NO_MEMORY. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_memory_open(struct dgraft_memory_hub *hub, const char *name,
                                                       size_t datagram_bytes_max, size_t inbox_max,
                                                       struct dgraft_transport **out);
-/* Writes the address of the transport with this name. */
+
+/* Writes the address of the in-memory transport with this name, which need not exist. */
 void dgraft_memory_address(const char *name, struct dgraft_address *out);
 
 #ifdef __cplusplus
