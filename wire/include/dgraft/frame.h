@@ -7,17 +7,18 @@
  *       16      1  version: 1
  *       17      1  flags: 0
  *       18      2  type
- *       20      4  from: node id; 0 for a client
- *       24      8  cluster; a client that does not know it yet may say 0
- *       32      4  group: 0 until used
- *       36      4  generation of the sender's disk
- *       40      8  to: the set of receivers, bit (id - 1) for a node; 0 for whoever it reaches
+ *       20      4  from: node id; 0 in a client's request
+ *       24      8  the cluster's number; a client that does not know it yet may send 0
+ *       32      4  group: reserved, 0
+ *       36      4  generation of the sender's disk id
+ *       40      8  to: the set of receivers, bit (id - 1) for a node; 0 for any receiver
  *       48      8  store: the sender's disk id
- *       56      8  term: the sender's durable one
- *       64      -  the type's fixed body, then records (APPEND), items (FORWARD) or opaque bytes (SNAPSHOT_CHUNK and
- *                  client messages), padded to 8
+ *       56      8  term: the sender's durable term; 0 in ABOUT, REPORT, EXTRAS, CONSENT and a client's request
+ *       64      -  the type's fixed body, then records (APPEND, FETCH_ANSWER), items (FORWARD) or opaque bytes
+ *                  (SNAPSHOT_CHUNK and client messages), padded to a multiple of 8
  *
- * The bodies are one table, wire/frames/messages.def: codec, printer and documentation come from it. */
+ * Header and fixed body together are the frame's *head*. The table in wire/frames/messages.def defines all bodies;
+ * the codec, the printer and the documentation are generated from it. */
 #ifndef DGRAFT_FRAME_H
 #define DGRAFT_FRAME_H
 
@@ -36,128 +37,165 @@ extern "C" {
 #define DGRAFT_FRAME_HEAD_MAX     (DGRAFT_FRAME_HEADER_BYTES + DGRAFT_FRAME_BODY_MAX)
 #define DGRAFT_FRAME_BYTES_MAX    (20u * 1024 * 1024)
 #define DGRAFT_FRAME_PAYLOAD_MAX  (DGRAFT_FRAME_BYTES_MAX - DGRAFT_FRAME_HEAD_MAX) /* limit for a client's payload */
-#define DGRAFT_FRAME_ENTRIES_MAX  65536u
+#define DGRAFT_FRAME_ENTRIES_MAX  65536u /* limit for the entries in one APPEND or FETCH_ANSWER */
 
 /* Frames between nodes that are outside of the Raft protocol. Nodes that do not know a type drop it. */
 enum dgraft_node_frame_type {
     DGRAFT_FRAME_ABOUT = 18,       /* a node reports its identity and the features that it understands */
     DGRAFT_FRAME_FORWARD = 24,     /* a member passes commands to its leader */
-    DGRAFT_FRAME_FORWARD_ACK = 25, /* the leader says how many of them it has appended */
-    DGRAFT_FRAME_REPORT = 26,      /* a member reports its version, and what it got from applying the log */
-    DGRAFT_FRAME_EXTRAS = 27,      /* follows a chunk of a snapshot whose session table was full */
-    DGRAFT_FRAME_CONSENT = 28      /* concerns a pause, a full disk, or a withheld snapshot */
+    DGRAFT_FRAME_FORWARD_ACK = 25, /* the leader says up to which offset it has appended forwarded commands */
+    DGRAFT_FRAME_REPORT = 26,      /* a member reports its command version and its latest checkpoint */
+    DGRAFT_FRAME_EXTRAS = 27,      /* struct dgraft_extras; follows each chunk of a snapshot that lacks them */
+    DGRAFT_FRAME_CONSENT = 28      /* a notice about a pause, a full disk, or a withheld snapshot */
 };
 
-/* Optional features, which a node announces in its ABOUT. The other bits are in use, too: see docs/wire-format.md. */
+/* Optional features, which a node announces in `understands` of its ABOUT frame. Bits 4 to 31 of that field are in use,
+ * too: see docs/wire-format.md. */
 enum dgraft_understands {
-    DGRAFT_UNDERSTANDS_ABOUT = 1,
+    DGRAFT_UNDERSTANDS_ABOUT = 1,      /* ABOUT frames */
     DGRAFT_UNDERSTANDS_LONG_NAMES = 2, /* addresses of more than 63 characters: version 2 of a membership's payload */
-    DGRAFT_UNDERSTANDS_FORWARD = 4,
-    DGRAFT_UNDERSTANDS_REPORT = 8 /* REPORT, SESSION entries that raise the version, and digests in snapshots */
+    DGRAFT_UNDERSTANDS_FORWARD = 4,    /* FORWARD and FORWARD_ACK frames */
+    DGRAFT_UNDERSTANDS_REPORT = 8      /* REPORT, SESSION entries that raise the version, and digests in snapshots */
 };
 
+/* Whether the sender of an ABOUT frame knows that its cluster has committed entries. */
 enum dgraft_settled {
-    DGRAFT_SETTLED_NOT = 0, /* the sender knows of no committed entries after the first one, which every initial member
-                             * has */
-    DGRAFT_SETTLED = 1,     /* it does */
-    DGRAFT_SETTLED_UNNAMED = 2 /* it does, but its disk replaces one that the members list still names */
+    /* The sender knows of no committed entry after the first one, which every initial member has. */
+    DGRAFT_SETTLED_NOT = 0,
+    /* The sender knows that an entry after the first is committed. */
+    DGRAFT_SETTLED = 1,
+    /* The sender knows that an entry after the first is committed, but its list of members still has the id of the disk
+     * that the sender's disk replaces. */
+    DGRAFT_SETTLED_UNNAMED = 2
 };
 
+/* The body of an ABOUT frame: which cluster the sender belongs to, and which features it understands. */
 struct dgraft_about {
-    uint64_t birth;       /* identifies the cluster: the same for all its nodes, and different in every other cluster;
-                             0: unknown */
-    uint64_t knows_store; /* the disk id that the sender's list of members has for the receiver; 0: none */
+    /* The cluster's fingerprint, which distinguishes two clusters with the same name and members; 0: unknown. */
+    uint64_t birth;
+    /* The receiver's disk id in the sender's list of members. If the list has none, the disk id with which the sender
+     * has admitted the receiver; otherwise 0. */
+    uint64_t knows_store;
     uint64_t understands; /* bits of enum dgraft_understands, at most 32; unknown bits are ignored */
     enum dgraft_settled settled;
     bool asks;         /* the sender requests the receiver's ABOUT */
     uint32_t instance; /* identifies the sender's process: random at each start; 0: the sender has none */
 };
 
-/* What a member got from applying the entries `first` to `last`. Members with the same log must get the same. */
+/* The outcome of applying the entries `first` to `last` on one member. Members with the same log must have equal
+ * checkpoints for the same range. */
 struct dgraft_checkpoint {
-    dgraft_index first; /* 0: the member knows that its state has diverged */
-    dgraft_index last;  /* 0: the member has no checkpoint yet */
-    uint64_t results;   /* checksum of the answers to the commands among them */
-    uint64_t digest;    /* of the state after entry `last` */
-    bool has_digest;
+    dgraft_index first; /* first entry covered; 0: the member knows that its state has diverged */
+    dgraft_index last;  /* last entry covered; 0: the member has no checkpoint yet */
+    uint64_t results;   /* checksum of the answers to the commands from `first` to `last` */
+    uint64_t digest;    /* digest of the state after entry `last` */
+    bool has_digest;    /* `digest` is valid */
 };
 
+/* The body of a REPORT frame, by which members compare their states and command versions. */
 struct dgraft_report {
     struct dgraft_checkpoint checkpoint;
-    uint32_t instance; /* as in struct dgraft_about */
-    uint32_t version;  /* the newest version of commands that the sender's program understands, from 1 on */
+    uint32_t instance; /* identifies the sender's process: random at each start, the same as in its ABOUT */
+    uint32_t version;  /* the newest command version that the sender's program understands, at least 1 */
 };
 
-/* What a snapshot lacks because its session table is full. */
+/* Snapshot metadata that is normally stored in a slot of the session table. It is sent separately, in an EXTRAS frame,
+ * if no slot was free. */
 struct dgraft_extras {
     uint64_t snapshot;       /* the digest of the snapshot's bytes */
-    dgraft_node_set removed; /* former members; present ones in it are ignored */
+    dgraft_node_set removed; /* former members; the receiver ignores any that the snapshot lists as members */
     dgraft_index index;      /* the snapshot's last entry; 0: there is no `digest` */
-    uint64_t digest;         /* of the state that was saved */
+    uint64_t digest;         /* digest of the state that the snapshot holds */
 };
 
-/* Kinds 5, 6, 10 and 11 are retired: they are never sent. A receiver treats 5 as 4, and ignores the others. */
+/* The notices that a CONSENT frame can carry. Kinds 5, 6, 10 and 11 are retired: they are never sent. */
 enum dgraft_consent_kind {
-    DGRAFT_CONSENT_PAUSE_ASKED = 1,   /* a follower without disk space for its state asks to stop storing entries */
-    DGRAFT_CONSENT_PAUSE_GRANTED = 2, /* the leader commits without it */
+    /* A follower without disk space for its state asks the leader whether it may stop storing entries. */
+    DGRAFT_CONSENT_PAUSE_ASKED = 1,
+    /* The leader allows the pause, because a majority commits without that follower. */
+    DGRAFT_CONSENT_PAUSE_GRANTED = 2,
+    /* The leader refuses the pause, because it needs that follower to commit. */
     DGRAFT_CONSENT_PAUSE_REFUSED = 3,
-    DGRAFT_CONSENT_SUSPECT_WITHHELD = 4, /* the snapshot that the receiver needs may hold a diverged state */
-    DGRAFT_CONSENT_SUSPECT_OFFERED = 5,  /* the same, and no voter has a better one; it also follows each chunk */
+    /* The sender withholds the snapshot that the receiver needs, because it may hold a diverged state. */
+    DGRAFT_CONSENT_SUSPECT_WITHHELD = 4,
+    /* Retired. An older sender offers a snapshot that may hold a diverged state, because no voter has a better one, and
+     * repeats this after each chunk. A receiver treats it as SUSPECT_WITHHELD, and drops that snapshot. */
+    DGRAFT_CONSENT_SUSPECT_OFFERED = 5,
+    /* Retired, and ignored by a receiver. */
     DGRAFT_CONSENT_SUSPECT_ACCEPTED = 6,
-    DGRAFT_CONSENT_ROOM_SHORT = 7, /* the sender's state does not fit on its disk, or less than a segment is free */
-    DGRAFT_CONSENT_ROOM_ENDS = 8,  /* its log is in the last segment that it has space for */
+    /* The sender is short of disk space: its state does not fit, or less than a segment is free. */
+    DGRAFT_CONSENT_ROOM_SHORT = 7,
+    /* The sender's log is nearly full: there is no disk space for the next segment, or the log is near its size
+     * limit. */
+    DGRAFT_CONSENT_ROOM_ENDS = 8,
+    /* The sender has enough disk space: neither ROOM_SHORT nor ROOM_ENDS holds. */
     DGRAFT_CONSENT_ROOM_AGAIN = 9,
-    DGRAFT_CONSENT_LEAD_DECLINED = 10, /* the sender's state is trusted, but it does not take over to send a snapshot */
+    /* Retired, and ignored by a receiver. An older sender with a trusted state declines to lead in order to send a
+     * snapshot. */
+    DGRAFT_CONSENT_LEAD_DECLINED = 10,
+    /* Retired, and ignored by a receiver. */
     DGRAFT_CONSENT_LEAD_AGAIN = 11
 };
 
+/* The body of a CONSENT frame. */
 struct dgraft_consent {
-    /* With SUSPECT_*, the digest of that snapshot's bytes. With ROOM_*, 1 while the sender's log waits for a snapshot that
-     * advances. Otherwise 0. */
+    /* For the SUSPECT_ kinds, the digest of the snapshot's bytes. For the ROOM_ kinds, 1 while the sender's log is full
+     * and waits for a snapshot that is making progress. Otherwise 0. */
     uint64_t snapshot;
     uint32_t kind; /* enum dgraft_consent_kind */
 };
 
+/* The leader's verdict in a FORWARD_ACK frame. */
 enum dgraft_forward_state {
-    DGRAFT_FORWARD_APPENDED = 1,
-    DGRAFT_FORWARD_GAP = 2, /* later items have arrived, but those at `offset` are missing: send them again */
-    DGRAFT_FORWARD_BUSY = 3 /* the leader cannot append the item at `offset` now */
+    DGRAFT_FORWARD_APPENDED = 1, /* the leader has appended the stream up to `offset`, and nothing is missing */
+    DGRAFT_FORWARD_GAP = 2,      /* later items have arrived, but those at `offset` are missing: send them again */
+    DGRAFT_FORWARD_BUSY = 3      /* the leader cannot append the item at `offset` now */
 };
 
-/* FORWARD and FORWARD_ACK. The commands of a member form a stream of items, which are numbered by their offsets in
- * bytes. Items whose calls have ended leave holes. The leader appends an item only after the one before it. */
+/* The body of a FORWARD or FORWARD_ACK frame. The commands that a member forwards form a stream of items, which are
+ * numbered by their offsets in bytes. Items whose calls have ended are left out, so the stream may have holes. The
+ * leader appends an item only after the one before it. */
 struct dgraft_forward {
-    uint64_t stream;      /* drawn at random at each start of the member */
-    uint64_t sent_at_ns;  /* on the member's clock; the acknowledgement repeats that of the newest FORWARD */
-    uint64_t offset;      /* FORWARD: of its first item. FORWARD_ACK: the end of the last item that was appended */
-    uint64_t after;       /* FORWARD: the end of the item that must be appended before the first; 0: none */
-    const uint8_t *items; /* FORWARD: view */
+    /* Identifies the stream: drawn at random at each start of the member. */
+    uint64_t stream;
+    /* FORWARD: the send time on the member's clock, and possibly DGRAFT_FORWARD_ASKS. FORWARD_ACK: the value from the
+     * newest FORWARD, or from the one that revealed a gap. */
+    uint64_t sent_at_ns;
+    /* FORWARD: the offset of the frame's first item. FORWARD_ACK: the end of the last item that was appended. */
+    uint64_t offset;
+    /* FORWARD: the end of the item that must be appended before the frame's first item; 0: none. */
+    uint64_t after;
+    const uint8_t *items; /* FORWARD: view of the encoded items */
     uint32_t items_bytes;
-    uint32_t state;   /* FORWARD_ACK: enum dgraft_forward_state */
-    bool keeps_early; /* FORWARD_ACK: the leader keeps frames that come early; false unless the member has asked */
+    uint32_t state; /* FORWARD_ACK: enum dgraft_forward_state */
+    /* FORWARD_ACK: the leader keeps frames that arrive out of order. False unless the member has set
+     * DGRAFT_FORWARD_ASKS. */
+    bool keeps_early;
 };
 
 /* A member sets this bit in `sent_at_ns` to ask for `keeps_early`. A leader without that feature only echoes it. */
 #define DGRAFT_FORWARD_ASKS (UINT64_C(1) << 63)
 
-/* An item begins with 4 bytes for the payload's size, 2 for the kind and 2 for the tag. The payload follows, padded to
- * 8: that of a SESSION entry, or a command with the head of its session (session_entry.h). */
+/* Size of the head of an item in a FORWARD frame: 4 bytes for the payload's size, 2 for the kind and 2 for the tag. The
+ * payload follows, padded to a multiple of 8. It is a SESSION entry that opens or closes a session, or a command that
+ * begins with its session and sequence (session_entry.h). */
 #define DGRAFT_FORWARD_ITEM_HEAD_BYTES 8u
 
+/* One item of a FORWARD frame: a command in a session, or the opening or closing of a session. */
 struct dgraft_forward_item {
     const uint8_t *payload; /* view */
     uint32_t payload_bytes;
     uint16_t kind; /* enum dgraft_entry_kind: COMMAND or SESSION */
-    uint16_t tag;
+    uint16_t tag;  /* the command's tag, as in its record; 0 for SESSION */
 };
 
-/* Returns the size of an item with such a payload. */
+/* Returns the size of a forwarded item whose payload has this size: head, payload and padding. */
 static inline size_t dgraft_forward_item_bytes(uint32_t payload_bytes)
 {
     return DGRAFT_FORWARD_ITEM_HEAD_BYTES + (size_t)payload_bytes + dgraft_record_padding(payload_bytes);
 }
 
-/* Reads the head of an item. */
+/* Reads the forwarded item that begins at `bytes`, without checking it. */
 static inline struct dgraft_forward_item dgraft_forward_item_at(const uint8_t *bytes)
 {
     const struct dgraft_forward_item item = {bytes + DGRAFT_FORWARD_ITEM_HEAD_BYTES, dgraft_get_u32(bytes),
@@ -165,11 +203,12 @@ static inline struct dgraft_forward_item dgraft_forward_item_at(const uint8_t *b
     return item;
 }
 
-/* Types of clients' frames. They differ from those of the peers (enum dgraft_message_type), and a transport for clients
- * accepts only these. */
+/* The types of frames between a client and a node. Their numbers differ from those of frames between nodes, which a
+ * driver refuses on a transport that is only for clients. */
 enum dgraft_client_frame_type { DGRAFT_FRAME_CLIENT_REQUEST = 32, DGRAFT_FRAME_CLIENT_ANSWER = 33 };
 
-/* A client's request. Its contents mean nothing to dgraft, only to the program that embeds it. */
+/* A client's request. The codec interprets neither its kind nor its payload. docs/wire-format.md lists the kinds that
+ * dgraft's own protocols use. */
 struct dgraft_client_request {
     uint64_t client;        /* identifies the client: a number that the program chooses */
     uint64_t sequence;      /* from 1, larger for each request; a retry has the same one */
@@ -178,45 +217,51 @@ struct dgraft_client_request {
     uint32_t kind; /* the kind of request, chosen by the program */
 };
 
+/* The outcome of a client's request. */
 enum dgraft_client_result {
     DGRAFT_CLIENT_OK = 1,
     DGRAFT_CLIENT_NOT_LEADER = 2, /* ask `leader`, at the address in the payload if there is one */
     DGRAFT_CLIENT_BUSY = 3,       /* not done: try again */
-    DGRAFT_CLIENT_UNKNOWN = 4,    /* may or may not have been done */
+    DGRAFT_CLIENT_UNKNOWN = 4,    /* outcome unknown: the request may or may not have been carried out */
     DGRAFT_CLIENT_REFUSED = 5,    /* not done, and never will be: the payload says why */
-    DGRAFT_CLIENT_NO_SESSION = 6  /* this request has no effect, because its session has ended; an earlier try may have
-                                     had one */
+    /* This attempt has no effect, because the request's session has ended. An earlier attempt may have had one. */
+    DGRAFT_CLIENT_NO_SESSION = 6
 };
 
+/* A node's answer to a client's request. */
 struct dgraft_client_answer {
-    uint64_t client;
-    uint64_t sequence;      /* of the request */
-    uint64_t index;         /* index of the entry that carried out the request; 0: none */
+    uint64_t client;   /* copied from the request */
+    uint64_t sequence; /* copied from the request */
+    /* Index of the entry that carried out the request; 0: none. Some kinds of request give this field another meaning:
+     * see docs/wire-format.md. */
+    uint64_t index;
     const uint8_t *payload; /* view */
     uint32_t payload_bytes;
-    uint32_t kind;   /* of the request */
+    uint32_t kind;   /* copied from the request */
     uint32_t result; /* enum dgraft_client_result */
-    uint32_t leader; /* node id; 0: unknown */
+    uint32_t leader; /* the leader's node id; 0: unknown */
 };
 
-/* The fields of the header, except magic, length, version and checksum. */
+/* The fields of a frame's header, except magic, length, checksum, version and flags. */
 struct dgraft_frame_header {
-    uint64_t cluster;
-    uint32_t group;
-    dgraft_node_id from;
-    dgraft_node_set to;
-    uint64_t store;
-    uint32_t generation;
-    uint16_t type;
-    dgraft_term term;
+    uint64_t cluster;    /* the cluster's number; 0 from a client that does not know it yet */
+    uint32_t group;      /* reserved: 0 */
+    dgraft_node_id from; /* the sender; 0 in a client's request */
+    dgraft_node_set to;  /* the receivers; 0: any */
+    uint64_t store;      /* the sender's disk id */
+    uint32_t generation; /* how often the sender has lost its term, vote or log tail, and chosen a new disk id */
+    uint16_t type;       /* enum dgraft_message_type, dgraft_node_frame_type or dgraft_client_frame_type */
+    dgraft_term term;    /* the sender's durable term; 0 in ABOUT, REPORT, EXTRAS, CONSENT and a client's request */
 };
 
-/* A decoded frame. All pointers are views of the decoded bytes. */
+/* A decoded frame. Only the body that belongs to header.type is filled in. Pointers to bytes are views of the decoded
+ * buffer. */
 struct dgraft_frame {
     struct dgraft_frame_header header;
-    size_t frame_bytes;            /* size of the whole frame, after which the next one begins */
-    struct dgraft_message message; /* a peer's message; the entries of an APPEND or FETCH_ANSWER are in the caller's
-                                      array */
+    size_t frame_bytes; /* size of the whole frame, after which the next one begins */
+    /* The Raft message, if the type is one of enum dgraft_message_type. The entries of an APPEND or FETCH_ANSWER are in
+     * the array that was passed to dgraft_frame_decode. */
+    struct dgraft_message message;
     struct dgraft_client_request request;
     struct dgraft_client_answer answer;
     /* APPEND, FETCH_ANSWER: all records, one after the other. SNAPSHOT_CHUNK: its bytes, without padding. */
@@ -229,39 +274,45 @@ struct dgraft_frame {
     struct dgraft_consent consent;
 };
 
-/* Writes the header and body of a peer's message to `head`, and returns their size; 0 if the message's type is unknown.
- * `tail` is what follows them: the records of an APPEND or FETCH_ANSWER, or a chunk's bytes with zeros up to a multiple
- * of 8. It is not copied: send head and tail together. header->type, from, store, generation and term are taken from
- * the message. */
+/* Writes the header and body of a Raft message to `head`, and returns their size; 0 if the message's type is unknown.
+ * `tail` is the rest of the frame: the records of an APPEND or FETCH_ANSWER, or a chunk's bytes with zeros up to a
+ * multiple of 8. It is included in the checksum, but not copied: send head and tail together. Only cluster, group and
+ * `to` are read from `header`; the other fields are taken from the message. */
 size_t dgraft_frame_encode(const struct dgraft_frame_header *header, const struct dgraft_message *message,
                            const struct iovec *tail, size_t tail_count, uint8_t head[DGRAFT_FRAME_HEAD_MAX]);
 
-/* As dgraft_frame_encode, for an ABOUT frame. The header's type and term are not read. */
+/* Writes a whole ABOUT frame to `head`, and returns its size. The header's type and term are not read. */
 size_t dgraft_frame_encode_about(const struct dgraft_frame_header *header, const struct dgraft_about *about,
                                  uint8_t head[DGRAFT_FRAME_HEAD_MAX]);
 
-/* As dgraft_frame_encode_about, for a REPORT. */
+/* Writes a whole REPORT frame to `head`, and returns its size. The header's type and term are not read. */
 size_t dgraft_frame_encode_report(const struct dgraft_frame_header *header, const struct dgraft_report *report,
                                   uint8_t head[DGRAFT_FRAME_HEAD_MAX]);
 
-/* As dgraft_frame_encode_about, for EXTRAS. */
+/* Writes a whole EXTRAS frame to `head`, and returns its size. The header's type and term are not read. */
 size_t dgraft_frame_encode_extras(const struct dgraft_frame_header *header, const struct dgraft_extras *extras,
                                   uint8_t head[DGRAFT_FRAME_HEAD_MAX]);
 
-/* As dgraft_frame_encode_about, for CONSENT. */
+/* Writes a whole CONSENT frame to `head`, and returns its size. The header's type and term are not read. */
 size_t dgraft_frame_encode_consent(const struct dgraft_frame_header *header, const struct dgraft_consent *consent,
                                    uint8_t head[DGRAFT_FRAME_HEAD_MAX]);
 
-/* As dgraft_frame_encode, for the header's type, FORWARD or FORWARD_ACK. The items follow the head. */
+/* Writes the header and body of a FORWARD or FORWARD_ACK frame, as header->type says, to `head`, and returns their
+ * size. The items are included in the checksum, but not copied: send them after the head. A FORWARD_ACK must have no
+ * items. */
 size_t dgraft_frame_encode_forward(const struct dgraft_frame_header *header, const struct dgraft_forward *forward,
                                    uint8_t head[DGRAFT_FRAME_HEAD_MAX]);
 
-/* As dgraft_frame_encode, for a client's request and the answer to it. The payload follows the head, then `padding`
- * zeros (written to *padding) up to a multiple of 8. A request uses only cluster, group and to of the header; an answer
- * uses everything except `to`. */
+/* Writes the header and body of a client's request to `head`, and returns their size. The payload is included in the
+ * checksum, but not copied: send it after the head, and then as many zeros as this writes to *padding. Only cluster,
+ * group and `to` are read from `header`. */
 size_t dgraft_frame_encode_request(const struct dgraft_frame_header *header,
                                    const struct dgraft_client_request *request, uint8_t head[DGRAFT_FRAME_HEAD_MAX],
                                    size_t *padding);
+
+/* Writes the header and body of an answer to a client to `head`, and returns their size. The payload is included in the
+ * checksum, but not copied: send it after the head, and then as many zeros as this writes to *padding. The header's
+ * type and `to` are not read. */
 size_t dgraft_frame_encode_answer(const struct dgraft_frame_header *header, const struct dgraft_client_answer *answer,
                                   uint8_t head[DGRAFT_FRAME_HEAD_MAX], size_t *padding);
 
@@ -273,22 +324,23 @@ size_t dgraft_frame_encode_answer(const struct dgraft_frame_header *header, cons
 enum dgraft_refusal dgraft_frame_decode(const uint8_t *bytes, size_t size, struct dgraft_entry *entries,
                                         size_t entries_max, struct dgraft_frame *out);
 
-/* What a receiver expects of a frame's header. */
+/* The values that dgraft_frame_check compares a frame's header with. */
 struct dgraft_frame_expect {
-    uint64_t cluster;
+    uint64_t cluster; /* the receiver's cluster number; 0 in a client that does not know it yet */
     uint32_t group;
-    dgraft_node_id self;
-    dgraft_node_set members; /* a peer's frame must come from one of these */
+    dgraft_node_id self;     /* the receiver's node id; 0 in a client */
+    dgraft_node_set members; /* a frame between nodes must come from one of these, and not from `self` */
 };
 
-/* Checks that a decoded frame is meant for this receiver. Returns CLUSTER, GROUP, SENDER or RECEIVER if not. A client
- * uses `self` 0, and `cluster` 0 while it does not know the number. The caller decides which types it accepts. */
+/* Checks that a decoded frame is meant for this receiver. Returns ACCEPT; or CLUSTER, GROUP, SENDER or RECEIVER. For a
+ * client's request or its answer, cluster 0 on either side matches any cluster. The caller decides which types it
+ * accepts. */
 enum dgraft_refusal dgraft_frame_check(const struct dgraft_frame *frame, const struct dgraft_frame_expect *expect);
 
 /* Returns the name of a frame's type, such as "APPEND_ACK"; NULL if it is unknown. */
 const char *dgraft_frame_type_name(uint16_t type);
 
-/* Prints a decoded frame as one line of text. Returns as snprintf does. */
+/* Prints a decoded frame as one line of text. Like snprintf, returns the length that the whole line needs. */
 int dgraft_frame_print(const struct dgraft_frame *frame, char *text, size_t text_bytes);
 
 #ifdef __cplusplus

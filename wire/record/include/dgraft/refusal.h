@@ -9,7 +9,8 @@
 extern "C" {
 #endif
 
-/* X(NAME, number, text). */
+/* Expands X(NAME, number, text) once for each reason to refuse bytes. Each NAME becomes an enumerator
+ * DGRAFT_REFUSAL_NAME. */
 #define DGRAFT_REFUSAL_TABLE(X)                                                                                        \
     X(SHORT, 1, "shorter than its header or than the length it states")                                                \
     X(MAGIC, 2, "is not data of dgraft")                                                                               \
@@ -34,6 +35,7 @@ extern "C" {
     X(SEAL, 21, "altered or truncated, or sealed without the key")                                                     \
     X(REPEATED, 22, "received before: the network repeated it, or somebody sent it again")
 
+/* A decoder's result: DGRAFT_ACCEPT, or the reason why it refused the bytes. DGRAFT_REFUSAL_TABLE lists the reasons. */
 enum dgraft_refusal {
     DGRAFT_ACCEPT = 0,
 #define DGRAFT_REFUSAL_ENUM(name, number, text) DGRAFT_REFUSAL_##name = number,
@@ -42,10 +44,11 @@ enum dgraft_refusal {
         DGRAFT_REFUSAL_TOTAL
 };
 
-/* Returns the reason's name, such as "CHECKSUM"; "accepted" for DGRAFT_ACCEPT. Never NULL. */
+/* Returns the name of a refusal's reason, such as "CHECKSUM"; "accepted" for DGRAFT_ACCEPT, and "?" for an unknown
+ * number. Never NULL. */
 const char *dgraft_refusal_name(enum dgraft_refusal refusal);
 
-/* Returns a description of the reason. Never NULL. */
+/* Returns a description of a refusal's reason, for messages to people. Never NULL. */
 const char *dgraft_refusal_text(enum dgraft_refusal refusal);
 
 #ifdef __cplusplus
