@@ -12,9 +12,11 @@
 extern "C" {
 #endif
 
-/* Enough for the largest cluster, with the terminating zero. Three members need about 13 kB. */
+/* A buffer of this size holds the library's metrics for the largest cluster, with the terminating zero. Three members
+ * need about 13 kB. The program's own samples (struct dgraft_own_metrics) need additional space. */
 #define DGRAFT_METRICS_BYTES_MAX 65536u
 
+/* The HTTP Content-Type with which to serve the metrics. */
 #define DGRAFT_METRICS_CONTENT_TYPE "text/plain; version=0.0.4; charset=utf-8"
 
 /* Writes the metrics to `text` and returns their length, as snprintf does: if that is text_bytes or more, the text is
@@ -22,8 +24,8 @@ extern "C" {
  * functions. Cost: one stat for each file in the node's directory. */
 size_t dgraft_node_metrics(struct dgraft_node *node, char *text, size_t text_bytes);
 
-/* The same for a driver. Call it wherever dgraft_driver_status may be called. Without the option `clock`, syncs and
- * callbacks are counted as taking no time. */
+/* Writes a driver's metrics to `text` and returns their length, as dgraft_node_metrics does. Call it wherever
+ * dgraft_driver_status may be called. Without the option `clock`, syncs and callbacks are counted as taking no time. */
 size_t dgraft_driver_metrics(const struct dgraft_driver *driver, char *text, size_t text_bytes);
 
 #ifdef __cplusplus

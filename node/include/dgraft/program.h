@@ -16,18 +16,21 @@ extern "C" {
 #define DGRAFT_PROGRAM_NAME_BYTES 64u /* a name has at most 63 printable ASCII characters */
 #define DGRAFT_PROGRAM_FILE       "program.mark"
 
+/* The contents of a directory's marker file DGRAFT_PROGRAM_FILE. */
 struct dgraft_program {
-    bool marked;                          /* false: the directory has no mark, or it is damaged */
-    char name[DGRAFT_PROGRAM_NAME_BYTES]; /* empty: no mark, or that of a program without a name */
+    bool marked; /* false: the marker file is missing or damaged */
+    /* The program's name; empty if `marked` is false or the program has no name. */
+    char name[DGRAFT_PROGRAM_NAME_BYTES];
 };
 
-/* Reads a directory's mark. Never writes, and takes no lock. Returns OK, also if there is no mark or no directory;
- * otherwise READ_ONLY (no permission), NO_MEMORY or IO. */
+/* Reads which program a directory belongs to. Never writes, and takes no lock. Returns OK, also if the marker file or
+ * the directory is missing; otherwise READ_ONLY (no permission), NO_MEMORY or IO. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_program_read(struct dgraft_fs *fs, const char *directory,
                                                        struct dgraft_program *program, struct dgraft_why *why);
 
-/* Reads the fingerprint of the state that an initial member was restored with (restore.h); 0 if the directory has none.
- * Otherwise as dgraft_program_read. */
+/* Reads the origin hash into *fingerprint: a hash of the state that an initial member was restored with (restore.h). It
+ * is 0 if the directory has none, or its marker file is damaged. Never writes, takes no lock, and returns as
+ * dgraft_program_read does. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_origin_read(struct dgraft_fs *fs, const char *directory,
                                                       uint64_t *fingerprint, struct dgraft_why *why);
 
