@@ -97,14 +97,14 @@ static const char *check_writes(const struct dgraft_core *core)
     for (uint32_t i = 0; i < core->writes_count; i++) {
         const struct pending_write *write = &core->writes[(core->writes_head + i) % DGRAFT_CORE_WRITES];
         if (write->seq <= seq || write->term < term || write->last > core->last.index) {
-            return "writes under way ascend in number and term, and end within the log";
+            return "writes in progress ascend in number and term, and end within the log";
         }
         seq = write->seq;
         term = write->term;
     }
 
     return core->writes_count == 0 && core->durable_seq != core->write_seq
-               ? "every write that is not durable is under way"
+               ? "every write that is not durable is in progress"
                : NULL;
 }
 
@@ -146,7 +146,7 @@ static const char *check_membership_state(const struct dgraft_core *core)
         return "a membership has a voter, and each of its learners is no voter";
     }
     if (core->membership.index > core->last.index) {
-        return "the membership in force is that of an entry of the log";
+        return "the current membership is that of an entry of the log";
     }
     if (core->before.voters != 0 && core->before.index >= core->membership.index) {
         return "the membership before is that of an older entry";

@@ -19,7 +19,7 @@ static const char *check_terms(const struct dgraft_core *before, const struct dg
     if (after->now_ns < before->now_ns) {
         return "time does not run back";
     }
-    return before->poisoned && !after->poisoned ? "a poisoned node stays so" : NULL;
+    return before->poisoned && !after->poisoned ? "a halted node stays halted" : NULL;
 }
 
 /* role.c has the diagram. A sole voter passes through PRE_CANDIDATE within one step. */
@@ -295,7 +295,7 @@ static const char *check_action(const struct dgraft_core *before, const struct d
         return action->u.mend.seq == before->write_seq + 1 && after->repair_writing && !before->repair_writing &&
                        dgraft_position_equal(before->last, after->last)
                    ? NULL
-                   : "one MEND is under way at a time, and the log's last position stays";
+                   : "one MEND is in progress at a time, and the log's last position stays";
     case DGRAFT_ACTION_REOPEN:
         return after->repairing ? NULL : "the storage is opened again because something is damaged";
     case DGRAFT_ACTION_OUTCOME:

@@ -235,7 +235,7 @@ static void query(void *state, const void *question, size_t size)
     } else if (is_valid && strcmp(request.verb, "finished") == 0) {
         answer_finished(state, request.name);
     } else {
-        dgraft_replica_refuse("the questions are `job WORKER` and `finished ID`, with names of 1 to 31 bytes");
+        dgraft_replica_refuse("the queries are `job WORKER` and `finished ID`, with names of 1 to 31 bytes");
     }
 }
 

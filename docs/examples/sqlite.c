@@ -219,7 +219,7 @@ int main(int argc, char **argv)
     (void)snprintf(directory, sizeof directory, "sqlite-%u", id);
     (void)snprintf(notes.path, sizeof notes.path, "sqlite-%u.db", id);
     if (!open_database(&notes)) {
-        (void)fprintf(stderr, "%s: %s; make room, or move it away if it is damaged\n", notes.path,
+        (void)fprintf(stderr, "%s: %s; free some disk space, or move it away if it is damaged\n", notes.path,
                       sqlite3_errmsg(notes.database));
         return 1;
     }

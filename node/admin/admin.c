@@ -124,7 +124,7 @@ static const char *begin_snapshot(struct dgraft_driver *driver, const struct dgr
     if (begun == DGRAFT_STATUS_DAMAGED) {
         return KEEPS_SNAPSHOT_TEXT;
     }
-    return begun == DGRAFT_STATUS_CLOSED ? "this node takes no part any more, and makes no snapshots" : NULL;
+    return begun == DGRAFT_STATUS_CLOSED ? "this node has halted, and makes no snapshots" : NULL;
 }
 
 /* Answers that the snapshot was begun, not that it is complete: the status shows that. */

@@ -117,19 +117,20 @@ static void take_notice(struct dgraft_driver *driver, const struct dgraft_action
         halt(driver, notice);
         break;
     case DGRAFT_NOTICE_WENT_BACK:
-        dgraft_base_log(&driver->base, DGRAFT_LOG_ERROR,
-                        "node %u acknowledged entry %llu, and its log ends at %llu: its disk is an older copy. What it "
-                        "had promised counts no more; it is brought up to date as a learner, and then votes again",
-                        notice->peer, (unsigned long long)notice->before, (unsigned long long)notice->after);
+        dgraft_base_log(
+            &driver->base, DGRAFT_LOG_ERROR,
+            "node %u acknowledged entry %llu, and its log ends at %llu: its disk is an older copy. Its earlier votes "
+            "and acknowledgements no longer count; it is brought up to date as a learner, and then votes again",
+            notice->peer, (unsigned long long)notice->before, (unsigned long long)notice->after);
         break;
     case DGRAFT_NOTICE_PEER_LAG:
         dgraft_peers_report_lag(&driver->peers, notice);
         break;
     case DGRAFT_NOTICE_DISK:
         dgraft_base_log(&driver->base, DGRAFT_LOG_WARNING, "node %u: %s", driver->base.identity.node,
-                        notice->after != 0 ? "its disk is short of room or slow, or it lacks open files or memory, so "
-                                             "it leaves leading to others if it can"
-                                           : "its disk has room and answers in time again");
+                        notice->after != 0 ? "its disk is slow or nearly full, or it lacks open files or memory, so it "
+                                             "leaves leading to others if it can"
+                                           : "its disk has enough space and answers in time again");
         break;
     }
     dgraft_base_call_notice(&driver->base, notice);

@@ -145,7 +145,7 @@ enum dgraft_status dgraft_driver_copy_snapshot(struct dgraft_driver *driver, uin
     *index = dgraft_storage_snapshot(driver->log.storage).position.index;
     if (dgraft_quarantine_withholds(&driver->quarantine)) {
         *got = 0;
-        return dgraft_why_set(why, DGRAFT_STATUS_DAMAGED, "its snapshot may hold a wrong state: ask another member");
+        return dgraft_why_set(why, DGRAFT_STATUS_DAMAGED, "its snapshot may hold a diverged state: ask another member");
     }
     return dgraft_storage_snapshot_copy(driver->log.storage, offset, bytes, size, got, why);
 }

@@ -343,7 +343,7 @@ static enum go_on next_block(struct replay *replay)
         return stop_at(replay, DGRAFT_FLIGHT_UNTIL);
     }
     if (header->lost > 0) {
-        find(replay, DGRAFT_SEVERITY_NOTE, "%llu events before event %llu were lost: the recorder had no room for them",
+        find(replay, DGRAFT_SEVERITY_NOTE, "%llu events before event %llu were lost: the recorder's buffer was full",
              (unsigned long long)header->lost, (unsigned long long)header->first);
         replay->summary->lost += header->lost;
     }

@@ -209,7 +209,7 @@ static void write_consensus(struct writer *out, const struct metrics_source *sou
 
     begin(out, "commit_wait_seconds", "For how long this leader has committed none of the entries that wait.");
     sample_seconds(out, 0, status->commit_wait_ns);
-    begin(out, "snapshot_wait_seconds", "For how long the log has waited for a snapshot to make room on the disk.");
+    begin(out, "snapshot_wait_seconds", "For how long the log has waited for a snapshot to free disk space.");
     sample_seconds(out, 0, status->snapshot_wait_ns);
     single(out, "leader", core->leader, "The id of the leader that this node knows; 0: none.");
     single(out, "is_leader", core->role == DGRAFT_ROLE_LEADER, "1 if this node leads.");
@@ -309,7 +309,7 @@ static void write_callers(struct writer *out, const struct metrics *recorded)
     single(out, "caller_evictions_total", atomic_load(&recorded->caller_evictions),
            "Idle sessions of callers that this node has closed to make room for new ones.");
     single(out, "caller_questions_waiting", atomic_load(&recorded->questions_waiting),
-           "Questions that `query` has postponed, and that this leader keeps.");
+           "Queries that `query` has postponed, and that this leader keeps.");
 }
 
 static void write_storage(struct writer *out, const struct metrics_source *source)
@@ -324,7 +324,7 @@ static void write_storage(struct writer *out, const struct metrics_source *sourc
         sample_seconds(out, source->usage.snapshot_wall_ns, source->wall_ns);
     }
 
-    begin(out, "disk_wait_seconds", "For how long the write under way has been waiting for the disk.");
+    begin(out, "disk_wait_seconds", "For how long the write in progress has been waiting for the disk.");
     sample_seconds(out, 0, status->disk_wait_ns);
     single(out, "snapshots_total", status->snapshots.made, "Snapshots that this node made.");
     single(out, "snapshot_failures_total", status->snapshots.failed, "Failed attempts to make or receive a snapshot.");

@@ -74,7 +74,7 @@ struct request_traits {
     OWN(CALLER_, CLOSE, 0x6467000b, CALLER, WRITES, "0.5.0", "-", "-") \
     OWN(CALLER_, SUBMIT, 0x6467000c, CALLER, WRITES, "0.5.0", "program u32, version u32, command", \
         "flags u32 (1: result lost, 2: reply lost), result length u32, result, reply") \
-    OWN(CALLER_, QUERY, 0x6467000d, CALLER, READS, "0.5.0", "program u32, timeout in ms u32 (0: cannot wait), question", "the reply")
+    OWN(CALLER_, QUERY, 0x6467000d, CALLER, READS, "0.5.0", "program u32, timeout in ms u32 (0: cannot wait), query", "the reply")
 /* clang-format on */
 
 #define REQUEST_SKIP(...)

@@ -273,7 +273,7 @@ enum dgraft_status dgraft_restore_on(const struct node_system *system, const str
     if (loaded.context == what->machine->context && loaded.origin == what->origin) {
         if (loaded.refused) {
             return dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
-                                  "the loaded state is suspect, and may be wrong; " RESTORE_SUSPECT_TEXT
+                                  "the loaded state is suspect, and may have diverged; " RESTORE_SUSPECT_TEXT
                                   "load it with `accept_suspect`");
         }
         const bool same_version = loaded.version == dgraft_max(what->version, 1);

@@ -136,10 +136,10 @@ bool dgraft_stored_is_suspect(struct dgraft_fs *fs, const char *path, const stru
     if (summary->suspect || dgraft_suspects_have(&suspects, summary->snapshot.index) ||
         (name != NULL && strcmp(name, DGRAFT_ASIDE_LAST_FILE) == 0)) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
-                             "%.160s is suspect: node %u had a wrong state, which %s may hold", path,
+                             "%.160s is suspect: node %u had a diverged state, which %s may hold", path,
                              summary->identity.node, name != NULL ? "this file" : "its snapshot");
     } else if (status != DGRAFT_OK) {
-        (void)dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED, "%.120s is suspect, and may hold a wrong state: %.200s",
+        (void)dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED, "%.120s is suspect, and may hold a diverged state: %.200s",
                              path, unread.text);
     }
     return why->code != DGRAFT_OK;

@@ -283,12 +283,11 @@ static void judge_promises(struct dgraft_verdict *verdict)
     const struct dgraft_member *self = dgraft_members_find(&verdict->members, summary->identity.node);
     if (summary->recovering ||
         (summary->successor != 0 && (self != NULL ? self->store != summary->successor : !summary->running))) {
-        advise_start(verdict,
-                     add_finding(verdict, DGRAFT_FINDING_FORGOTTEN,
-                                 "this node has forgotten what it had promised, and may lack confirmed writes; "
-                                 "it does not count until a leader has added it again",
-                                 "")
-                         ->remedy);
+        advise_start(verdict, add_finding(verdict, DGRAFT_FINDING_FORGOTTEN,
+                                          "this node has lost its term, vote or log tail, and may lack confirmed "
+                                          "writes; its votes are ignored until a leader has added it again",
+                                          "")
+                                  ->remedy);
     }
 }
 
@@ -326,13 +325,13 @@ static void judge_trust(const struct verdict_builder *verdict_builder)
         struct dgraft_finding *finding = add_finding(verdict, DGRAFT_FINDING_SUSPECT, "", remedy);
         append(finding->text, "%s is suspect: %s, so a restore refuses it by default",
                verdict->is_file ? "this file" : "its snapshot",
-               is_marked ? "it may hold a wrong state" : "its digest after loading differs from the saved one");
+               is_marked ? "it may hold a diverged state" : "its digest after loading differs from the saved one");
     } else if (!verdict->is_file &&
                (dgraft_suspects_read(verdict_builder->fs, verdict_builder->path, summary->identity.store, &suspects,
                                      &cause) == DGRAFT_STATUS_DAMAGED ||
                 dgraft_suspects_reach(&suspects, summary->snapshot.index))) {
         add_finding(verdict, DGRAFT_FINDING_WRONG_STATE,
-                    "this node's state counts as wrong until a majority has confirmed it; its log is not affected",
+                    "this node's state counts as diverged until a majority has confirmed it; its log is not affected",
                     remedy);
     }
 }

@@ -141,8 +141,7 @@ static void note_any_difference(const struct test_member *member, const struct d
             dgraft_nodes_text(difference->members, nodes), difference->first, difference->last);
     } else if (status->wrong_from != 0) {
         dgraft_testing_note_finding(
-            member->test,
-            "the state of node %u was found to be wrong, and may differ from the others" DIFFERENCE_ADVICE, member->id);
+            member->test, "the state of node %u has diverged from the other members'" DIFFERENCE_ADVICE, member->id);
     }
 }
 

@@ -149,8 +149,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            Cluster {{ $labels.cluster }}: node {{ $labels.node }} cannot store its state, which is whole. Remedy: make
-            room for its state or unlock it, but do not delete it; the member resumes by itself.
+            Cluster {{ $labels.cluster }}: node {{ $labels.node }} cannot store its state, which is whole. Remedy: free
+            disk space for its state or unlock it, but do not delete it; the member resumes by itself.
 
       - alert: DgraftMajorityLacksRoom
         expr: >
@@ -162,8 +162,8 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: >-
-            Cluster {{ $labels.cluster }}: no majority has room, so writes have stopped or soon will. `raftctl status`
-            names the members.
+            Cluster {{ $labels.cluster }}: no majority has disk space, so writes have stopped or soon will.
+            `raftctl status` names the members.
 
       - alert: DgraftUnhealthy
         expr: >

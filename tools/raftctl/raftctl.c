@@ -58,7 +58,7 @@ static const struct command commands[] = {
     {"load", "store files, or import keys and values", command_load, &command_load_argp, CONFIRMS, KEYS},
 
     {"submit", "submit a command, and print its result", command_submit, &command_submit_argp, CONFIRMS, CALLS},
-    {"query", "ask a question, and print the answer", command_query, &command_query_argp, PRINTS, CALLS},
+    {"query", "send a query, and print the answer", command_query, &command_query_argp, PRINTS, CALLS},
 
     {"format", "make the directory of a new node", command_format, &command_format_argp, CONFIRMS, CLUSTER},
     {"key", "make the keys of a cluster and of its clients", command_key, &command_key_argp, CONFIRMS, CLUSTER},

@@ -10,7 +10,7 @@
 #include <errno.h>
 #include <stdbool.h>
 
-#define FILE_ERROR_ROOM_TEXT "make room on this file system (for bytes or inodes: `df`, `df -i`)"
+#define FILE_ERROR_ROOM_TEXT "free some space on this file system (for bytes or inodes: `df`, `df -i`)"
 
 struct file_error {
     enum dgraft_status status; /* FULL, READ_ONLY, NO_MEMORY or IO */

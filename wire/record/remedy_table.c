@@ -19,7 +19,7 @@ static const struct row {
     [TROUBLE_VOLUME_SMALL] =
         {.usual = "the member's own files fill the volume, so enlarge it, and delete nothing in the directory"},
     [TROUBLE_STATE_FULL] =
-        {.usual = "make room for its state or unlock it, but do not delete it; the member resumes by itself"},
+        {.usual = "free disk space for its state or unlock it, but do not delete it; the member resumes by itself"},
     [TROUBLE_DISK_HANGS] = {.usual = "check the disk and the path to it"},
     [TROUBLE_WRITE_FAILED] = {.usual = "check the disk, then restart the node"},
     [TROUBLE_DAMAGED] = {.usual =

@@ -31,7 +31,7 @@ extern "C" {
     X(FOREIGN, 14, "belongs to another cluster, node or disk")                                                         \
     X(TOO_NEW, 15, "written by a newer version of the format than this program reads")                                 \
     X(DAMAGED, 16, "what was acknowledged is damaged")                                                                 \
-    X(POISONED, 17, "a write or sync failed earlier: this node takes no further part")                                 \
+    X(POISONED, 17, "a write or sync failed earlier: this node has halted")                                            \
     X(NETWORK, 18, "the operating system refused an operation on a socket")                                            \
     X(ADDRESS_IN_USE, 19, "another program listens on this address")                                                   \
     X(ADDRESS, 20, "not an address that can be used")                                                                  \

@@ -88,10 +88,10 @@ static const char *perform(struct dgraft_caller *caller, struct client_call *cal
         return "the caller is NULL: check what dgraft_caller_open has returned";
     }
     if (bytes == NULL && size > 0) {
-        return "the command or question is NULL, but its size is not 0";
+        return "the command or query is NULL, but its size is not 0";
     }
     if (size > DGRAFT_CALLER_BYTES_MAX) {
-        return "the command or question is too large: it may have 1048576 bytes (1 MiB)";
+        return "the command or query is too large: it may have 1048576 bytes (1 MiB)";
     }
     if (dgraft_client_is_own_thread()) {
         return "`done` must not wait for a call: use dgraft_caller_call_async";

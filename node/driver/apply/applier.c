@@ -241,8 +241,8 @@ void dgraft_applier_clear(struct applier *applier)
 {
     const struct dgraft_state_machine *machine = &applier->base->options.machine;
     dgraft_base_log(applier->base, DGRAFT_LOG_WARNING,
-                    "the state machine made room for a snapshot that was not installed: rebuilding its state from "
-                    "this node's snapshot and log");
+                    "the state machine cleared its state for a snapshot that was not installed: rebuilding its state "
+                    "from this node's snapshot and log");
     machine->stream->state_clear(machine->context);
     dgraft_applier_rewind(applier);
     dgraft_applier_forget_cluster(applier);
@@ -303,7 +303,7 @@ const char *dgraft_applier_check(const struct applier *applier, const struct dgr
         return "the applied members are those of an applied entry";
     }
     if (members->index <= applier->applied && members->applied_index != members->index) {
-        return "the members in force are the applied ones once their entry is applied";
+        return "the current members are the applied ones once their entry is applied";
     }
     return NULL;
 }

@@ -107,12 +107,12 @@ void dgraft_applier_confirm_state(struct applier *applier)
 void dgraft_applier_log_replacement(const struct applier *applier, dgraft_index index)
 {
     char other[64] = "an empty one";
-    const char *cause = dgraft_applier_rebuilds(applier) ? "it is lost"
-                        : !dgraft_base_is_starting(applier->base)
-                            ? "the other members no longer have the commands that it lacks"
-                        : applier->stored.unconfirmed ? "it was lost or wrong before this start, or was being replaced"
-                        : applier->bookmark.position.index == 0 ? "it has no bookmark"
-                                                                : "its bookmark is older";
+    const char *cause =
+        dgraft_applier_rebuilds(applier)          ? "it is lost"
+        : !dgraft_base_is_starting(applier->base) ? "the other members no longer have the commands that it lacks"
+        : applier->stored.unconfirmed           ? "it was lost or had diverged before this start, or was being replaced"
+        : applier->bookmark.position.index == 0 ? "it has no bookmark"
+                                                : "its bookmark is older";
     if (index != 0) {
         (void)snprintf(other, sizeof other, "the one that was saved at entry %llu", (unsigned long long)index);
     }

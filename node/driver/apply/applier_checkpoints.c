@@ -220,8 +220,8 @@ static void log_difference(struct applier *applier, enum comparison_aspect aspec
 static void describe_distrust(const struct applier *applier, char text[DGRAFT_WHY_BYTES])
 {
     (void)snprintf(text, DGRAFT_WHY_BYTES,
-                   "the state of node %u was found to be wrong, or goes with a suspect snapshot, and no majority has "
-                   "confirmed it since: see \"When members differ\" in docs/divergence.md",
+                   "the state of node %u has diverged, or goes with a suspect snapshot, and no majority has confirmed "
+                   "it since: see \"When members differ\" in docs/divergence.md",
                    applier->base->identity.node);
 }
 

@@ -262,7 +262,7 @@ static void explain_no_leader(const struct health_tracker *health_tracker, struc
         conclude(status, DGRAFT_HEALTH_NO_LEADER,
                  "this member is the only one, and still cannot write: its disk is very slow; look at its load");
     } else if (alone || has_just_started(health_tracker, status->at_ns)) {
-        conclude(status, DGRAFT_HEALTH_NO_LEADER, "this member has only just started to take part: wait a moment");
+        conclude(status, DGRAFT_HEALTH_NO_LEADER, "this member has only just started or resumed: wait a moment");
     } else {
         conclude(status, DGRAFT_HEALTH_NOT_ACCEPTED,
                  "the other members have not accepted this one yet, or have removed it: most of them must run, with a "
@@ -311,17 +311,18 @@ static void conclude_snapshot_wait(struct dgraft_driver_status *status, enum dgr
 {
     if (status->snapshot_hindrance != NULL) {
         conclude(status, health,
-                 "this member's log has taken no entries for %llu s, because a snapshot must make room first, and %s",
+                 "this member's log has taken no entries for %llu s, because it is full until a snapshot frees disk "
+                 "space, and %s",
                  (unsigned long long)(status->snapshot_wait_ns / NS_PER_S), status->snapshot_hindrance);
         return;
     }
     conclude(status, health,
-             "this member's log has taken no entries for %llu s, because a snapshot must make room on its disk first: "
+             "this member's log has taken no entries for %llu s, because it is full until a snapshot frees disk space: "
              "wait for that, and give the members larger volumes",
              (unsigned long long)(status->snapshot_wait_ns / NS_PER_S));
 }
 
-#define RIGHT_VOTER_TEXT "start a voter whose state is right, with room on its disk. If there is none, "
+#define RIGHT_VOTER_TEXT "start a voter whose state has not diverged, with free disk space. If there is none, "
 #define NO_BACKUP_TEXT   ". If no backup can be made, restore a member's directory"
 
 /* Returns the way out of a withheld snapshot. raftd and SQLite cannot start without a digest. A backup needs a leader
@@ -340,7 +341,7 @@ static void conclude_differs(const struct health_tracker *health_tracker, struct
     const dgraft_node_set waiting = dgraft_quarantine_waiting(health_tracker->quarantine);
     if (waiting != 0) {
         conclude(status, DGRAFT_HEALTH_DIFFERS,
-                 "this member withholds its snapshot from %s, because its state may be wrong: %s",
+                 "this member withholds its snapshot from %s, because its state may have diverged: %s",
                  dgraft_nodes_text(waiting, nodes), withheld_remedy());
     } else {
         conclude(status, DGRAFT_HEALTH_DIFFERS, "%s", status->comparison.why);
@@ -360,7 +361,7 @@ static void judge_progress(const struct health_tracker *health_tracker, struct d
         advise(status, TROUBLE_CUT_OFF);
     } else if (awaits_snapshot(health_tracker, &status->core)) {
         conclude(status, DGRAFT_HEALTH_CATCHING_UP, "%s",
-                 status->lacks_room ? "this member needs a snapshot, and its disk is short of space: make room there"
+                 status->lacks_room ? "this member needs a snapshot, and its disk is too full for it: free some space"
                                     : "this member is receiving or loading a snapshot: wait for it");
     } else if (called_at_ns != 0 && status->at_ns - called_at_ns > LAG_NS) {
         conclude_stuck(status, status->at_ns - called_at_ns);
@@ -398,11 +399,10 @@ void dgraft_health_tracker_judge_health(const struct health_tracker *health_trac
     status->leader_commit = health_tracker->progress.leader_commit;
     status->room_is_short = status->room_is_short || health_tracker->room.snapshot_lacks_room;
     if (status->removed) {
-        conclude(status, DGRAFT_HEALTH_NOT_ACCEPTED, "member %u was removed from the cluster, and takes no part",
-                 core->self);
+        conclude(status, DGRAFT_HEALTH_NOT_ACCEPTED, "member %u was removed from the cluster", core->self);
         advise(status, TROUBLE_NO_MEMBER);
     } else if (status->poisoned || core->poisoned) {
-        conclude(status, DGRAFT_HEALTH_POISONED, "this member takes no part: %.400s", status->poisoned_why.text);
+        conclude(status, DGRAFT_HEALTH_POISONED, "this member has halted: %.400s", status->poisoned_why.text);
     } else if (status->disk_wait_ns >= dgraft_health_tracker_hang_ns(health_tracker)) {
         conclude_disk(status);
     } else if (dgraft_applier_rebuilds(health_tracker->applier)) {
@@ -415,7 +415,7 @@ void dgraft_health_tracker_judge_health(const struct health_tracker *health_trac
     } else if (dgraft_quarantine_forbids_sending(health_tracker->quarantine) &&
                dgraft_health_tracker_commits_stall(health_tracker, status->unfit)) {
         conclude(status, DGRAFT_HEALTH_NOT_COMMITTING,
-                 "this member leads with a wrong state, and commits nothing, because it withholds its snapshot from "
+                 "this member leads with a diverged state, and commits nothing, because it withholds its snapshot from "
                  "members that are behind: %s",
                  withheld_remedy());
     } else if (state_is_in_doubt(health_tracker, status) &&
@@ -423,8 +423,8 @@ void dgraft_health_tracker_judge_health(const struct health_tracker *health_trac
         conclude_differs(health_tracker, status);
     } else if (dgraft_quarantine_withheld_by(health_tracker->quarantine) != 0) {
         conclude(status, DGRAFT_HEALTH_CATCHING_UP,
-                 "this member needs a snapshot, and member %u withholds its own, which may hold a wrong state: if this "
-                 "lasts, %s",
+                 "this member needs a snapshot, and member %u withholds its own, which may hold a diverged state: if "
+                 "this lasts, %s",
                  core->leader, withheld_remedy());
     } else if (core->repairing) {
         conclude(status, DGRAFT_HEALTH_CATCHING_UP, "this member's log is damaged: %s%s",

@@ -174,8 +174,8 @@ bool dgraft_health_tracker_end_resume(struct health_tracker *health_tracker, enu
 {
     if (status == DGRAFT_OK) {
         health_tracker->stop.came_back++;
-        dgraft_base_log(health_tracker->base, DGRAFT_LOG_WARNING, "%s: this node takes part again",
-                        health_tracker->stop.why.code == DGRAFT_STATUS_FULL ? "there is room on the disk"
+        dgraft_base_log(health_tracker->base, DGRAFT_LOG_WARNING, "%s: this node has resumed",
+                        health_tracker->stop.why.code == DGRAFT_STATUS_FULL ? "the disk has space again"
                                                                             : "the shortage has ended");
         return true;
     }

@@ -70,5 +70,5 @@ dgraft_time_ns dgraft_jobs_wake_at(const struct jobs *jobs)
 
 const char *dgraft_jobs_check(const struct jobs *jobs)
 {
-    return dgraft_jobs_idle(jobs) == (jobs->kind == NULL) ? NULL : "a job has a kind exactly while it is under way";
+    return dgraft_jobs_idle(jobs) == (jobs->kind == NULL) ? NULL : "a job has a kind exactly while it is in progress";
 }

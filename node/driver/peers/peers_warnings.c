@@ -30,17 +30,16 @@ void dgraft_peers_warn_other_cluster(struct peers *peers, dgraft_node_id id)
         dgraft_members_find(&peers->members.now, self) == NULL) {
         dgraft_base_log(peers->base, DGRAFT_LOG_ERROR,
                         "node %u's disk (id %016llx) belongs to another cluster of the same name, or this node was "
-                        "removed from its cluster long ago: the two exchange nothing. If this node is to take part in "
-                        "node %u's cluster, stop it, move %.200s aside, and make a new directory with %s",
+                        "removed from its cluster long ago: the two exchange nothing. If this node is to join node "
+                        "%u's cluster, stop it, move %.200s aside, and make a new directory with %s",
                         id, (unsigned long long)peer->disk_id, id, peers->base->options.directory,
                         replacement_advice(self, advice));
     } else {
-        dgraft_base_log(
-            peers->base, DGRAFT_LOG_ERROR,
-            "node %u's disk (id %016llx) belongs to another cluster of the same name and members: the "
-            "two exchange nothing. If node %u is to take part in this one, stop it, move its directory aside, "
-            "which may hold that cluster's only data, and make a new one with %s",
-            id, (unsigned long long)peer->disk_id, id, replacement_advice(id, advice));
+        dgraft_base_log(peers->base, DGRAFT_LOG_ERROR,
+                        "node %u's disk (id %016llx) belongs to another cluster of the same name and members: the two "
+                        "exchange nothing. If node %u is to join this one, stop it, move its directory aside, which "
+                        "may hold that cluster's only data, and make a new one with %s",
+                        id, (unsigned long long)peer->disk_id, id, replacement_advice(id, advice));
     }
 }
 

@@ -266,7 +266,7 @@ enum driver_participation dgraft_driver_participation(const struct dgraft_driver
 
 /* Why a request for a snapshot is refused while `keeps_snapshot` is set. */
 #define KEEPS_SNAPSHOT_TEXT                                                                                            \
-    "this member's state is wrong, so it keeps its older snapshot and its log: see \"When members differ\" in "        \
+    "this member's state has diverged, so it keeps its older snapshot and its log: see \"When members differ\" in "    \
     "docs/divergence.md"
 
 /* Call it before the program is given an answer that does not pass through the driver: see `publish_status`. */

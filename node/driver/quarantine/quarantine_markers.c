@@ -23,7 +23,7 @@ enum dgraft_status dgraft_quarantine_recall(struct quarantine *quarantine, const
     markers->header = dgraft_backup_file_trust(quarantine->log->storage) == SNAPSHOT_SUSPECT ? newest : 0;
     quarantine->suspects = markers->suspects;
     if (status == DGRAFT_STATUS_DAMAGED) {
-        dgraft_base_log(base, DGRAFT_LOG_ERROR, "%s: the state counts as wrong until a majority has confirmed it",
+        dgraft_base_log(base, DGRAFT_LOG_ERROR, "%s: the state counts as diverged until a majority has confirmed it",
                         why->text);
         quarantine->suspects = (struct suspect_snapshots){newest > 0 ? newest : 1, newest > 0 ? newest : 1};
         status = DGRAFT_OK;
@@ -33,8 +33,8 @@ enum dgraft_status dgraft_quarantine_recall(struct quarantine *quarantine, const
     }
     if (base->options.machine.digest == NULL && quarantine->suspects.first != 0) {
         dgraft_base_log(base, DGRAFT_LOG_WARNING,
-                        "the state of node %u was found to be wrong, and counts as right, because this program has no "
-                        "`digest` with which members could confirm it",
+                        "the state of node %u had diverged, and is trusted again, because this program has no `digest` "
+                        "with which members could confirm it",
                         base->identity.node);
         quarantine->suspects = (struct suspect_snapshots){0, 0};
     }
@@ -99,7 +99,7 @@ static bool finish_markers(void *owner, const struct job_result *result, struct 
     (void)event;
     if (result->status != DGRAFT_OK && !markers->failed) {
         dgraft_base_log(quarantine->base, DGRAFT_LOG_ERROR,
-                        "node %u cannot note whether its state is wrong, and tries again: %s",
+                        "node %u cannot note whether its state has diverged, and tries again: %s",
                         quarantine->base->identity.node, result->why.text);
     }
     markers->failed = result->status != DGRAFT_OK;

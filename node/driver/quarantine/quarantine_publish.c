@@ -124,7 +124,8 @@ static void log_set_aside(const struct quarantine *quarantine, dgraft_index repl
                     "without the later commands%s",
                     (unsigned long long)replaced, publish->aside_result == 0 ? "was set aside as" : "stays in",
                     base->options.directory, publish->aside_name, base->identity.node, cause,
-                    dgraft_suspects_have(&quarantine->suspects, replaced) ? ", and its state may be wrong, too" : "");
+                    dgraft_suspects_have(&quarantine->suspects, replaced) ? ", and its state may have diverged, too"
+                                                                          : "");
     if (publish->aside_result < 0) {
         dgraft_base_log(base, DGRAFT_LOG_WARNING, "cannot set %s/%s aside: %s. The next start tries again",
                         base->options.directory, publish->aside_name, strerror(-publish->aside_result));

@@ -72,7 +72,7 @@ static const char *why_of(enum dgraft_outcome outcome)
     case DGRAFT_OUTCOME_TRANSFERRING:
         return "leadership is being transferred: try again";
     case DGRAFT_OUTCOME_CHANGING:
-        return "another change is under way, or this leader has only just begun: try again shortly";
+        return "another change is in progress, or this leader has only just begun: try again shortly";
     case DGRAFT_OUTCOME_INVALID:
         return "the members that this would leave cannot be";
     case DGRAFT_OUTCOME_BEHIND:

@@ -28,7 +28,7 @@
  *
  * Threads: any number of threads may share a client, and their requests travel together. The client has threads of its
  * own only while it looks up names. A thread that is cancelled (pthread_cancel) during a call completes it. Signal
- * handlers must not call these functions. Calls that find no room wait in order. Once they time out there, the newest
+ * handlers must not call these functions. Calls beyond the limit wait in order. Once they time out there, the newest
  * begins first, so that an overloaded client keeps working.
  *
  * Processes: a client belongs to the process that opened it. In a child made by fork, calls end as NOT_DONE, and

@@ -107,7 +107,7 @@ unsigned dgraft_replica_save_version(const struct dgraft_replica_writer *writer)
  * UNKNOWN, make the same call again on the same replica: it is a retry, and continues the earlier one. The calls that
  * change the members, the leader or the command version need a majority, and a leader that runs dgraft 0.2.0 or later.
  *
- * DONE means that the requested change was in force at some time during the call, and that this member's status has
+ * DONE means that the requested change was in effect at some time during the call, and that this member's status has
  * shown it. NOT_DONE means that neither this call nor the earlier one that it retries will take effect from now on. A
  * replica remembers 16 calls that ended as UNKNOWN. There are four rare exceptions:
  *

@@ -35,7 +35,7 @@ struct dgraft_replica_source {
      * program's `version`. Otherwise it backs the state up, and loads what was saved. */
     bool from_state;
     bool state_only; /* fills `options->state`, and makes no directory: for an export */
-    /* Accepts a saved state that its member knew to be wrong: see `digest`. `accept_loss` does not. */
+    /* Accepts a saved state that its member knew to have diverged: see `digest`. `accept_loss` does not. */
     bool accept_suspect;
     /* With `from_state`: the version of the commands that have made the state, at most the program's. 0: 1. If the
      * program's `version` is above 1, that is refused for a state with a `bookmark` or a program with `is_empty`. */

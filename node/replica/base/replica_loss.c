@@ -87,6 +87,6 @@ void dgraft_replica_explain_loss(struct dgraft_replica *replica, struct dgraft_w
     if (atomic_load(&replica->lost) && replica->lost_why != NULL) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_DAMAGED, "the program could not build its state: %.400s%s",
                              replica->lost_why,
-                             atomic_load(&replica->batch.lacks_room) ? "; make room, and try again" : "");
+                             atomic_load(&replica->batch.lacks_room) ? "; free some disk space, and try again" : "");
     }
 }

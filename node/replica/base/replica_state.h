@@ -18,8 +18,7 @@
 
 #define REPLICA_LEARNER_SUFFIX "/learner" /* of an address */
 
-#define REPLICA_REMOVED_TEXT                                                                                           \
-    "member %u was removed from the cluster, and takes no part: stop it, or add it again with %s"
+#define REPLICA_REMOVED_TEXT "member %u was removed from the cluster: stop it, or add it again with %s"
 
 /* With index 0: the bookmark of a state that holds a part of a restore. To a start with a directory it is none. */
 #define REPLICA_RESTORING_TERM UINT64_MAX

@@ -19,7 +19,7 @@ static bool declines(const struct dgraft_replica *replica, const struct dgraft_c
     } else if (program != 0 && program != caller_program_sum(replica->name)) {
         (void)snprintf(why, why_bytes, "its program is \"%s\": check the address, and `program`", replica->name);
     } else if (asked->kind == CALLER_QUERY && replica->program.query == NULL) {
-        (void)snprintf(why, why_bytes, "its program answers no questions: give it the callback `query`");
+        (void)snprintf(why, why_bytes, "its program answers no queries: give it the callback `query`");
     } else if (asked->kind != CALLER_QUERY && replica->program.accept == NULL) {
         (void)snprintf(why, why_bytes, "its program takes no commands from callers: give it the callback `accept`");
     } else {

@@ -8,7 +8,7 @@
 /* How much memory for commands the free calls keep together. */
 #define KEPT_BYTES_MAX ((size_t)16 * 1024 * 1024)
 
-_Static_assert(DGRAFT_REPLICA_CALLS_MAX <= FORWARD_COMMANDS_MAX, "the driver can have all calls under way");
+_Static_assert(DGRAFT_REPLICA_CALLS_MAX <= FORWARD_COMMANDS_MAX, "the driver can have all calls in flight");
 
 bool dgraft_calls_open(struct dgraft_replica *replica)
 {

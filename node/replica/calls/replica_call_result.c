@@ -219,7 +219,7 @@ const char *dgraft_replica_start_text(enum dgraft_replica_start start)
     case DGRAFT_REPLICA_STARTED:
         return "the call has started";
     case DGRAFT_REPLICA_BUSY:
-        return "too many calls or bytes are under way, or memory or threads are short: try again when a call has "
+        return "too many calls or bytes are in flight, or memory or threads are short: try again when a call has "
                "ended, or on a timer";
     case DGRAFT_REPLICA_CLOSED:
         return "the caller or replica is closed, or was opened before this process was forked: open it again";

@@ -365,7 +365,7 @@ static const char *unchecked_advice(const struct check_run *run, const struct ch
         return "A view must not block writing: SQLite needs its WAL mode, and LMDB MDB_NOTLS";
     }
     if (outcome->end == CHECK_NOT_STORED) {
-        return "Give the store more room, or set TMPDIR to a larger disk";
+        return "Give the store more disk space, or set TMPDIR to a larger disk";
     }
     if (outcome->end == CHECK_STATE_LOST) {
         return "The check does not rebuild a state: remove the cause";

@@ -46,7 +46,7 @@ static bool fail_file(const struct backup_writer *backup, const char *verb, cons
 {
     (void)dgraft_calls_explain(backup->result, DGRAFT_REPLICA_NOT_DONE, "cannot %s %.300s: %s; %s", verb, path,
                                strerror(errno),
-                               file_error_status(errno) == DGRAFT_STATUS_FULL ? "name a place with more room"
+                               file_error_status(errno) == DGRAFT_STATUS_FULL ? "name a place with more disk space"
                                                                               : "check the path and its permissions");
     return false;
 }

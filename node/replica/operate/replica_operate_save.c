@@ -86,7 +86,7 @@ static bool step_backup(struct call *call, struct dgraft_driver *driver, const s
     dgraft_driver_backup_end(driver, id);
     if (stage == DGRAFT_STATUS_DAMAGED) {
         dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE,
-                           "this member's state is wrong: make the backup on a healthy member");
+                           "this member's state has diverged: make the backup on a healthy member");
     } else if (status->poisoned) {
         dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE, CANNOT_SAVE_TEXT, status->poisoned_why.text);
     } else if (stage != DGRAFT_STATUS_NOT_LEADER) {

@@ -244,7 +244,7 @@ static void give_up_oldest(struct dgraft_replica *replica, enum driver_participa
                            "member %u was removed from the cluster: make this call on a member", replica->id);
     } else {
         dgraft_operate_end(pop_oldest(operating), end,
-                           "make this call on another member, because this one takes no part: %.400s",
+                           "make this call on another member, because this one has halted: %.400s",
                            status->poisoned_why.text);
     }
 }

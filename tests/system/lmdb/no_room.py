@@ -94,7 +94,7 @@ def one_is_full(cluster, kind):
     cluster.leader(others(full))  # it has handed over
     check_rest(cluster, full, kind)
     assert cluster.read(full, 'local')[:len(state)] == state
-    until('the verdict', lambda: 'make room for its state' in cluster.raftctl('status'))
+    until('the verdict', lambda: 'free disk space for its state' in cluster.raftctl('status'))
 
     # The third member needs its vote, and then its log.
     leader = cluster.leader(others(full))

@@ -52,18 +52,18 @@ until_says "^a$" "$raftctl" list --servers "$(at 3)"
 [ "$(xargs <out)" = a ] || die "the wrong member has answered"
 for command in get list; do
     expect 1 "$raftctl" $command b --local --servers "$(at 3)"
-    says err 'refused: .*state is wrong'
+    says err 'refused: .*state has diverged'
 done
 
 # The member neither saves its wrong state nor backs it up, unless it is forced to.
 expect 1 "$raftctl" snapshot --servers "$(at 3),$(at 1),$(at 2)"
-says err "$(at 3).*state is wrong"
+says err "$(at 3).*state has diverged"
 [ "$(grep -c 'a snapshot is begun' out)" -eq 2 ] || die "the sound members make no snapshot"
 expect 0 "$raftctl" backup sound --servers "$(at 3)"
 says out '^sound: 1 keys'
 expect 0 "$raftctl" backup wrong --servers "$(at 3)" --force
 says out '^wrong: 2 keys'
-says err 'warning: .* node 3, which is known to be wrong'
+says err 'warning: .* node 3, which has diverged'
 expect 0 "$raftctl" inspect sound --json --quiet
 says out '"suspect": *false'
 expect 1 "$raftctl" inspect wrong --json --quiet
@@ -87,7 +87,7 @@ start_odd 3 rots
 expect 0 "$raftctl" put r value
 healthy
 expect 0 "$raftctl" backup unspoiled --servers "$(at 3)"
-says err 'the state of node 3 is wrong'
+says err 'the state of node 3 has diverged'
 expect 0 "$raftctl" inspect unspoiled
 expect 0 "$raftctl" backup spoiled --servers "$(at 3)" --force
 expect 0 "$raftctl" restore rescued --from spoiled --accept-suspect --cluster again --node 1 --members "1=$(at 8)"

@@ -104,14 +104,14 @@ stop 2
 stop 3
 rm n3/state
 "$raftctl" inspect --quiet n3 >out 2>err && die "inspect finds nothing"
-grep -q 'forgotten what it had promised' out || die "inspect does not say that node 3 is recovering"
+grep -q 'lost its term, vote or log tail' out || die "inspect does not say that node 3 is recovering"
 begin 3
 ready 3
 until_fails 'no leader: 2 of 3 reachable; start node 2 (.*; node 3 is recovering' "$raftctl" status
 begin 2
 ready 2
 same
-logs 3 'this node has forgotten what it had promised'
+logs 3 'this node has lost its term, vote or log tail'
 
 # The newest segment that node 2 writes loses its header: what was in it is forgotten, and had again.
 stop 2
@@ -120,7 +120,7 @@ printf 'rot' | dd of="$newest" bs=1 seek=20 conv=notrunc 2>/dev/null
 begin 2
 ready 2
 same
-logs 2 'this node has forgotten what it had promised'
+logs 2 'this node has lost its term, vote or log tail'
 
 # A cluster's only voter is refused in the same place, again and again, and nothing is changed.
 for node in 1 2 3; do

@@ -13,7 +13,7 @@ from sql_rig import MEMBERS, RAFTCTL, Case, Failure, data, rows, uri
 FULL = "SQLITE_FULL"
 COUNT = "SELECT count(*) FROM t"
 MIB = 2**20
-ROOM_REMEDIES = "free some space|make room for its state"  # the second while a commit waits for the reserve
+ROOM_REMEDIES = "free some space|free disk space for its state"  # the second while a commit waits for the reserve
 
 
 def name(n):
@@ -197,7 +197,7 @@ class NoRoom(OnSmallDisks):
             self.assertEqual(third.sql("SELECT x FROM t"), first.sql("SELECT x FROM t"))
         for _ in range(80):
             first.sql(update)
-        until("a full log", lambda: "takes no part" in third.status()["why"])
+        until("a full log", lambda: "has halted" in third.status()["why"])
         self.assertGreater(reserve.stat().st_size, MIB)
         third.crash()
         self.fill(3)

@@ -198,7 +198,7 @@ class Serve(Case):
         Path("elsewhere").mkdir()
         run(RAFTCTL, "status", "--wait", "--servers", "../m1", "--timeout", 60, cwd="elsewhere")
         run(RAFTCTL, "backup", "backup", "--timeout", 60, env=os.environ | {"DGRAFT_SERVERS": "m2"})
-        self.assertIn("card", run(RAFTCTL, "backup", "m1", "--servers", "m1", code=2))
+        self.assertIn("stub file", run(RAFTCTL, "backup", "m1", "--servers", "m1", code=2))
         for member in others:
             member.end()
         until("the advice",

@@ -56,7 +56,7 @@ class Stubs(Case):
     def test_a_card_and_its_directory_need_each_other(self):
         self.alone().end()
         Path("m1").rename("copy")
-        self.refused("card", id=1)
+        self.refused("stub file", id=1)
         self.refused("missing", "copy")
         self.assertFalse(Path("copy.dgraft").exists())
 

@@ -82,7 +82,7 @@ class Surroundings(Case):
         shutil.copy("backup", "m1")
         for name in "m1", "file:m1?vfs=unix", "file:m1?vfs=dgraft":
             preloaded = os.environ | {"LD_PRELOAD": str(PRELOAD)}
-            self.assertIn("not its card", run("sqlite3", name, "SELECT x FROM u", env=preloaded, code=1))
+            self.assertIn("not its stub file", run("sqlite3", name, "SELECT x FROM u", env=preloaded, code=1))
         for attempt in "connect('m1')", "connect(':memory:').execute(\"ATTACH 'm1' AS m\")":
             with self.fails("SQLITE_CANTOPEN"):
                 first(attempt)

@@ -104,4 +104,4 @@ class Waits(Case):
         with socket.socket(socket.AF_UNIX) as guest:
             guest.connect("m1.dgraft/socket")
             guest.send(bytes(12))
-            self.assertIn(b"descriptor of the card", guest.recv(4096))
+            self.assertIn(b"descriptor of the stub file", guest.recv(4096))

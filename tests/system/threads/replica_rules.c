@@ -610,8 +610,8 @@ static void hear_end(void *state, const char *line)
 {
     (void)state;
     (void)printf("log: %s\n", line);
-    atomic_fetch_add(&troubles, strstr(line, "short of room") != NULL);
-    atomic_fetch_add(&ends, strstr(line, "takes part again") != NULL || strstr(line, "has room") != NULL);
+    atomic_fetch_add(&troubles, strstr(line, "nearly full") != NULL);
+    atomic_fetch_add(&ends, strstr(line, "has resumed") != NULL || strstr(line, "has enough space") != NULL);
 }
 
 static void end_on_full_disk(void *argument, enum dgraft_replica_end end, const struct dgraft_replica_result *result)
@@ -644,7 +644,7 @@ static void run_full(struct dgraft_replica_options *options)
     atomic_store(&disk_full, true);
     const struct dgraft_replica_call call = {.done = end_on_full_disk, .timeout_ms = PATIENCE_MS};
     CHECK(dgraft_replica_submit_async(replica, "", 0, &call) == DGRAFT_REPLICA_STARTED, "not started");
-    AWAIT(status_says(replica, "takes no part"));
+    AWAIT(status_says(replica, "has halted"));
     nap_ms(2000); /* it has been open for longer than a start takes */
     atomic_store(&disk_full, false);
     AWAIT(has_recovered(replica));

@@ -150,7 +150,7 @@ def disk_hangs(stage):
 def sync_fails(stage):
     stage.fault(3, "fail").touch()
     stage.write()
-    assert re.search("check the disk.*start", stage.advice("takes no part"))
+    assert re.search("check the disk.*start", stage.advice("has halted"))
     stage.fault(3, "fail").unlink()
     stage.nodes[3].stop()
     stage.start_node(3)

@@ -64,8 +64,8 @@ Test(rules_between_steps, each_can_be_broken)
     BREAK_STATE(core->runs_count = 2, "the newest run ends the log");
     BREAK_STATE(core->asked.index = 10, "the host is asked for the term of an entry in the log");
     BREAK_STATE(core->writes[core->writes_head].last = 10,
-                "writes under way ascend in number and term, and end within the log");
-    BREAK_STATE(core->writes_count = 0, "every write that is not durable is under way");
+                "writes in progress ascend in number and term, and end within the log");
+    BREAK_STATE(core->writes_count = 0, "every write that is not durable is in progress");
     BREAK_STATE(core->leader = 2, "a node follows itself exactly when it leads");
     BREAK_STATE(core->poisoned = true, "only a sound voter campaigns, and leads but for its own removal");
     BREAK_STATE(core->vote = core->written_vote = 2, "a candidate or leader has its own vote");
@@ -89,7 +89,7 @@ Test(rules_of_the_members, each_can_be_broken)
 {
     BREAK_STATE(core->membership.learners = 2, "a membership has a voter, and each of its learners is no voter");
     BREAK_STATE(core->membership.promote = 8, "a membership has a voter, and each of its learners is no voter");
-    BREAK_STATE(core->membership.index = 10, "the membership in force is that of an entry of the log");
+    BREAK_STATE(core->membership.index = 10, "the current membership is that of an entry of the log");
     BREAK_STATE(core->before = core->membership, "the membership before is that of an older entry");
     BREAK_STATE(core->peers[0].id = 3, "peers have slots in the order of their ids");
     BREAK_STATE(core->slot_of[3] = 1, "peers have slots in the order of their ids");
@@ -124,7 +124,7 @@ Test(rules_of_a_step, each_can_be_broken)
     BREAK_CHANGE(after->durable_term = 2, "the term never falls");
     BREAK_CHANGE(after->vote = 2, "a vote is given once in a term");
     BREAK_CHANGE(after->now_ns--, "time does not run back");
-    BREAK_CHANGE(before->poisoned = true, "a poisoned node stays so");
+    BREAK_CHANGE(before->poisoned = true, "a halted node stays halted");
     BREAK_CHANGE(after->role = DGRAFT_ROLE_PRE_CANDIDATE, "roles change only along the diagram");
     BREAK_CHANGE(after->role = DGRAFT_ROLE_CANDIDATE, "roles change only along the diagram");
     BREAK_CHANGE(before->role = DGRAFT_ROLE_FOLLOWER, "roles change only along the diagram");

@@ -195,7 +195,7 @@ Test(faults, a_disk_that_fills_up_at_every_byte)
         memory_fs_free_space(memory, space);
         const enum dgraft_status status = run(memory, history, &why);
         cr_assert(status == DGRAFT_OK || status == DGRAFT_STATUS_FULL || status == DGRAFT_STATUS_POISONED);
-        cr_assert(status == DGRAFT_OK || strstr(why.text, "make room") != NULL, "%s", why.text);
+        cr_assert(status == DGRAFT_OK || strstr(why.text, "free some") != NULL, "%s", why.text);
         succeeded = status == DGRAFT_OK && history->acknowledged == WRITE_COUNT;
         memory_fs_free_space(memory, UINT64_MAX);
         check_both(memory, history, space);

@@ -48,11 +48,11 @@ function causeItem({ severity, text }) {
     ...withCode(sentence(remedy)));
 }
 
-// A member that takes no part is "bad". One that only waits for others is not.
+// A member that has a fault of its own is "bad". One that only waits for others is not.
 const FAULTS = new Map(Object.entries({
-  takes_no_part: ["Takes no part", "bad"], removed: ["Removed", "bad"], not_accepted: ["Not accepted", "bad"],
+  takes_no_part: ["Halted", "bad"], removed: ["Removed", "bad"], not_accepted: ["Not accepted", "bad"],
   disk_hangs: ["Disk hangs", "bad"], unheard: ["Not heard", "bad"], state_differs: ["State differs", "bad"],
-  state_lost: ["State lost", "bad"], state_not_stored: ["No room for state", "bad"],
+  state_lost: ["State lost", "bad"], state_not_stored: ["No space for state", "bad"],
   stuck: ["Stuck", "bad"], no_leader: ["No leader", "warn"], nothing_committed: ["Cannot commit", "warn"],
   catching_up: ["Catching up", "warn"], writes_wait_for_snapshot: ["Writes wait", "warn"],
 }));

@@ -11,7 +11,7 @@ void describe_poisoned(struct line *line, const struct status_judgement *judged,
 {
     char text[1024];
     const size_t fault_bytes = cause->fault != NULL ? strlen(cause->fault) : 0;
-    line_add(line, "; node %" PRIu64 " takes no part", cause->node);
+    line_add(line, "; node %" PRIu64 " has halted", cause->node);
     line_add_since(line, cause->since_ms);
     if (fault_bytes == 0 || strncmp(cause->message, cause->fault, fault_bytes) != 0) {
         line_add(line_begin_advice(line), ": %s", status_text_message(judged, cause->message, text, sizeof(text)));
@@ -27,7 +27,7 @@ void describe_snapshot_wait(struct line *line, const struct status_judgement *ju
     char message[DGRAFT_WHY_BYTES];
     line_add(line, "; node %" PRIu64 " takes no new entries", cause->node);
     line_add_since(line, cause->since_ms);
-    line_add(line, ", until a snapshot has made room");
+    line_add(line, ", because its log is full until a snapshot frees disk space");
 
     if (cause->message != NULL) {
         line_add(line_begin_advice(line), ": %s",
@@ -62,7 +62,7 @@ void describe_disk_full(struct line *line, const struct status_judgement *judged
 
 void describe_disk_short(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
-    line_add(line, "; the disk of node %" PRIu64 " is short of room for its log or its next snapshot", cause->node);
+    line_add(line, "; the disk of node %" PRIu64 " is too full for its log or its next snapshot", cause->node);
     line_add_since(line, cause->since_ms);
     status_text_remedy(line, judged, cause->node, cause->own_files_fill ? TROUBLE_VOLUME_SMALL : TROUBLE_DISK_FULL);
 }
@@ -146,7 +146,7 @@ void describe_empty(struct line *line, const struct status_judgement *judged, co
 
 void describe_recovering(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
-    line_add(line, "; node %" PRIu64 " is recovering: it has forgotten what it had promised, and does not vote yet",
+    line_add(line, "; node %" PRIu64 " is recovering: it has lost its term, vote or log tail, and does not vote yet",
              cause->node);
     status_text_remedy(line, judged, cause->node, TROUBLE_FORGOT);
 }

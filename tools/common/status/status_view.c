@@ -170,7 +170,7 @@ static void print_dropped(const struct status_row *row, FILE *stream)
     }
     if (status_number(transport, "dropped_overflow") != 0) {
         (void)fprintf(stream,
-                      "node %" PRIu64 " lost %" PRIu64 " datagrams for want of room in its receive buffer of %" PRIu64
+                      "node %" PRIu64 " lost %" PRIu64 " datagrams for lack of space in its receive buffer of %" PRIu64
                       " bytes: raise net.core.rmem_max\n",
                       row->node, status_number(transport, "dropped_overflow"),
                       status_number(transport, "receive_buffer_bytes"));

@@ -166,7 +166,7 @@ class Caller(Reopening):
         return CallerCall(c.SUBMIT, as_bytes('a command', command), self._seconds(timeout))
 
     def _question(self, question: Bytes, timeout: float | None) -> CallerCall:
-        return CallerCall(c.QUERY, as_bytes('a question', question), self._seconds(timeout))
+        return CallerCall(c.QUERY, as_bytes('a query', question), self._seconds(timeout))
 
     def _retry(self, unknown: Unknown, timeout: float | None) -> CallerCall:
         ticket: object = getattr(unknown, '_retry', None)

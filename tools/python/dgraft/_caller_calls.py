@@ -57,7 +57,7 @@ class CallerCall(Call):
         if start == _replica_h.CLOSED:
             return NotDone('the caller is closed: make a new one')
         return NotDone(f'the time was up before the call could start: keep fewer than {c.CALLS_MAX} calls or 64 MiB '
-                       'under way, check the limits on threads and memory, or give it more time')
+                       'in flight, check the limits on threads and memory, or give it more time')
 
     def start(self) -> bool:
         if _exiting_thread is not None and _exiting_thread != _thread_id():

@@ -143,7 +143,7 @@ def record(job: Job, folder: Path, make_state: Callable[..., State], older: Call
             check.older = ctypes.pointer(older_options)
         finding = Finding(c.check(options, check, report))
     if not (folder / 'job').exists():
-        return Report(Finding.NOT_CHECKED, f'the check cannot write to {folder}: make room, or set TMPDIR')
+        return Report(Finding.NOT_CHECKED, f'the check cannot write to {folder}: free some disk space, or set TMPDIR')
     return Report(finding, sentence(report.why), report.index, report.states_differ, report.results_differ)
 
 

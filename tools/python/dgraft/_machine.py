@@ -138,7 +138,7 @@ class Machine:
         if not isinstance(state, Streaming):
             check_takes_one('load', state.load, 'the saved bytes')
         if isinstance(state, Queryable):
-            check_takes_one('query', state.query, 'the question')
+            check_takes_one('query', state.query, 'the query')
         if leader_changed is not None:
             check_takes_one('leader_changed', leader_changed, "the leader's number")
         self.state = state
@@ -351,7 +351,7 @@ def _query(key: int, question: int | None, size: int) -> None:
         report_lost(error)
     except BaseException as error:
         c.refuse(b"`query` has raised an exception: see the leader's log")
-        _report_once(machine, 'query failed, so the question is not answered', error)
+        _report_once(machine, 'query failed, so the caller gets no answer', error)
 
 
 def _commit(key: int, bookmark: int) -> None:

@@ -210,7 +210,7 @@ static bool report_failure(const struct fetch *fetch, bool timed_out)
 
     for (unsigned i = 0; i < fetch->count; i++) {
         const struct source *source = &fetch->sources[i];
-        const char *why = is_shunned(fetch, source) ? "its state is known to be wrong; --force copies it all the same"
+        const char *why = is_shunned(fetch, source)          ? "its state has diverged; --force copies it all the same"
                           : source->stage == SOURCE_OLD_READ ? "it has no leader, or does not answer"
                           : source->advanced_ns > source->begun_ns && source->stage != SOURCE_IDLE ? "it has stalled"
                           : source->why[0] != '\0'                                                 ? source->why
@@ -264,7 +264,7 @@ static bool is_intact(struct fetch *fetch)
     source_fail(writer, "what it sent is damaged, or was written by a newer version");
     if (writer->has_sent_wrong_state && !writer->status.is_wrong) {
         erase_progress();
-        (void)fprintf(stderr, "%s: warning: the state of node %" PRIu64 " is wrong: %s\n", backup->program,
+        (void)fprintf(stderr, "%s: warning: the state of node %" PRIu64 " has diverged: %s\n", backup->program,
                       writer->status.node,
                       writer->method != BACKUP_FROM_DISK
                           ? "its files may be lost, so keep it running, and save its memory to a new file with --force"

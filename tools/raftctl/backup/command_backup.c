@@ -35,7 +35,7 @@ struct arguments {
 enum { OPTION_FORCE = 256 };
 
 static const struct argp_option options[] = {
-    {"force", OPTION_FORCE, NULL, 0, "Accept a state that its server knows to be wrong, and mark FILE as suspect", 0},
+    {"force", OPTION_FORCE, NULL, 0, "Accept a state that has diverged, and mark FILE as suspect", 0},
     {"json", 'j', NULL, 0, "Print the summary as JSON", 0},
     {0},
 };
@@ -60,7 +60,7 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         if (argument[0] == '\0') {
             argp_error(state, "the file's name is empty: name a file, or give - for standard output");
         } else if (cli_stub_is_at(argument)) {
-            argp_error(state, "that is the card of a database: give it to --servers, and name another file");
+            argp_error(state, "that is the stub file of a database: give it to --servers, and name another file");
         }
         arguments->streams = strcmp(argument, "-") == 0;
         if (arguments->streams && isatty(STDOUT_FILENO) == 1) {
@@ -184,7 +184,7 @@ static void report(const struct backup *backup, const struct arguments *argument
     const struct backup_contents *contents = &backup->contents;
     (arguments->json ? print_json : print_text)(arguments->streams ? stderr : stdout, backup, arguments->file);
     if (backup->wrong_node != 0) {
-        (void)fprintf(stderr, "%s: warning: this is the state of node %" PRIu64 ", which is known to be wrong\n",
+        (void)fprintf(stderr, "%s: warning: this is the state of node %" PRIu64 ", which has diverged\n",
                       backup->program, backup->wrong_node);
     } else if (backup->is_in_doubt) {
         (void)fprintf(stderr, "%s: warning: the members' states differ, and no majority is known to have this one\n",
@@ -239,9 +239,9 @@ const struct argp command_backup_argp = {
     "Copies a consistent state of a running cluster to FILE, and checks the copy. An existing FILE is replaced only "
     "when the new one is complete."
     "\vThe backup holds every write that was confirmed before the command began. If a server fails, stalls or has a "
-    "wrong state, another one is asked. --timeout limits the time without progress, not the whole copy. As a last "
+    "diverged state, another one is asked. --timeout limits the time without progress, not the whole copy. As a last "
     "resort the backup is made from the memory of a node whose files are lost, with a warning.\n"
-    "If FILE is -, the backup is first checked in $TMPDIR, which needs room for it. It then goes to standard output, "
+    "If FILE is -, the backup is first checked in $TMPDIR, which needs space for it. It then goes to standard output, "
     "and the summary to standard error.\n"
     "`raftctl restore` makes a new cluster from a backup, and `raftctl list --files FILE` shows raftd's keys in it.\n\n"
     "Examples:\n"

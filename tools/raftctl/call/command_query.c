@@ -11,8 +11,8 @@ static const struct argp_child children[] = {{&call_argp, 0, NULL, 0}, {0}};
 
 /* Without a parser, argp passes the input on to the child. */
 const struct argp command_query_argp = {
-    .args_doc = "[QUESTION|-]",
-    .doc = "Asks a replicated program a question: QUESTION itself, or standard input (- or no argument). Writes the "
+    .args_doc = "[QUERY|-]",
+    .doc = "Sends a query to a replicated program: QUERY itself, or standard input (- or no argument). Writes the "
            "answer to standard output. The answer reflects every command that was done before."
            "\vThe members need the callback `query`. A callers' key is enough. If the program has no answer yet, this "
            "waits for one until --timeout is up.\n\n"
@@ -39,7 +39,7 @@ static int print_json(const char *title, enum dgraft_replica_end end, const stru
 
 int command_query(int argc, char **argv)
 {
-    struct call_options options = {.client = {.timeout_seconds = 10}, .noun = "question"};
+    struct call_options options = {.client = {.timeout_seconds = 10}, .noun = "query"};
     struct dgraft_replica_result result;
     struct call call;
     int exit_code = EXIT_SUCCESS;

@@ -17,7 +17,8 @@ struct client_options {
 /* Returns the key file to use: the given one, or the one in DGRAFT_KEY; NULL: none. */
 const char *client_key_file(const char *given);
 
-#define CLIENT_NO_MEMBERS_TEXT "this card has no `members`, so its member has no port to ask: give it a list of one"
+#define CLIENT_NO_MEMBERS_TEXT                                                                                         \
+    "this stub file has no `members`, so its member has no port to ask: give it a list of one"
 
 /* Returns the list of servers: the given one, or that in the card at this path; NULL: the card has none. Sets *key_file,
  * unless it is given. */

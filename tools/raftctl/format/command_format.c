@@ -28,7 +28,8 @@ static const struct argp_option options[] = {
      "With --from: go on although PATH may lack confirmed writes: it is damaged, or neither a backup nor the only "
      "voter's directory",
      0},
-    {"accept-suspect", OPTION_ACCEPT_SUSPECT, NULL, 0, "With --from: go on although the state in PATH may be wrong", 0},
+    {"accept-suspect", OPTION_ACCEPT_SUSPECT, NULL, 0,
+     "With --from: go on although the state in PATH may have diverged", 0},
     {"join", 'j', "SERVERS", 0,
      "Instead of --cluster and --members: join the cluster of these servers, HOST:PORT,... At least one must run", 0},
     {"replace", 'r', "SERVERS", 0,

@@ -9,7 +9,8 @@ static const struct argp_option options[] = {
     {"from", 'f', "PATH", 0, "A backup, or the directory of a node. Use the same files for every member", 0},
     {"accept-loss", OPTION_ACCEPT_LOSS, NULL, 0,
      "Go on although PATH may lack confirmed writes, because it is damaged or other members may have more", 0},
-    {"accept-suspect", OPTION_ACCEPT_SUSPECT, NULL, 0, "Go on although the state in PATH or --backup may be wrong", 0},
+    {"accept-suspect", OPTION_ACCEPT_SUSPECT, NULL, 0, "Go on although the state in PATH or --backup may have diverged",
+     0},
     {"skip", OPTION_SKIP, "N", 0, "Begin N indexes higher, in case the old cluster went on after PATH ends", 0},
     {0},
 };

@@ -63,7 +63,7 @@ static void verdict_healthy(const struct inspect_result *result, char *text, siz
     char repaired[160] = "";
     if (summary->last.index != 0 && summary->first.index != 0) {
         (void)snprintf(entries, sizeof(entries),
-                       "entries %" PRIu64 " to %" PRIu64 " in force, last of term %" PRIu64
+                       "entries %" PRIu64 " to %" PRIu64 " in the log, last of term %" PRIu64
                        ", commit at least %" PRIu64,
                        summary->first.index, summary->last.index, summary->last.term, summary->commit);
     } else if (summary->snapshot.index != 0) {
@@ -73,8 +73,7 @@ static void verdict_healthy(const struct inspect_result *result, char *text, siz
     }
     if (summary->torn_bytes != 0) {
         (void)snprintf(torn, sizeof(torn), "; %" PRIu64 " bytes at the tail are of a write that never finished%s",
-                       summary->torn_bytes,
-                       summary->running ? " (or is under way just now)" : ": the next start cuts them");
+                       summary->torn_bytes, summary->running ? " (or is in progress)" : ": the next start cuts them");
     }
     if (summary->mended != 0) {
         (void)snprintf(repaired, sizeof(repaired),

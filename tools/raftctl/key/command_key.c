@@ -135,7 +135,7 @@ static const struct cli_subcommand subcommands[] = {
      "  raftctl key monitor demo.key demo-monitor.key"},
     {"callers", "KEY FILE", "",
      "Derives the callers' key from the cluster's or the clients' key, and writes it to FILE. It allows only the "
-     "commands and questions that a replicated program takes from callers."
+     "commands and queries that a replicated program takes from callers."
      "\vFILE must not exist yet. Only you can read it.\n\n"
      "Examples:\n"
      "  raftctl key callers demo.key demo-callers.key"},
@@ -201,7 +201,7 @@ int command_key(int argc, char **argv)
         (void)printf("%s: the key of monitors; it allows only status and metrics: `raftctl status --key %s`\n", escaped,
                      quoted);
     } else if (strcmp(arguments.words[0], "callers") == 0) {
-        (void)printf("%s: the key of callers; it allows only commands and questions: `raftctl submit --key %s`, or "
+        (void)printf("%s: the key of callers; it allows only commands and queries: `raftctl submit --key %s`, or "
                      "`key_file` in caller.h\n",
                      escaped, quoted);
     } else {

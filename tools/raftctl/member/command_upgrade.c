@@ -99,9 +99,9 @@ const struct argp command_upgrade_argp = {
     parse,
     "[VERSION]",
     "Raises the version of the cluster's commands to VERSION, or to the newest that all members understand."
-    "\vWithout VERSION, it fails if the cluster has that one already and only some members understand a newer one. "
-    "All members must be running. This cannot be undone: older programs, and all of dgraft 0.1, can no longer be "
-    "members. Exit code: 0 the cluster has this version or a later one, 1 refused or in doubt, 2 misuse.\n\n"
+    "\vWithout VERSION, it fails if the cluster has that one already and only some members understand a newer one. All "
+    "members must be running. This cannot be undone: older programs, and all of dgraft 0.1, can no longer be members. "
+    "Exit code: 0 the cluster has this version or a later one, 1 refused or outcome unknown, 2 misuse.\n\n"
     "Examples:\n"
     "  raftctl upgrade --servers 127.0.0.1:7001",
     children,

@@ -46,7 +46,7 @@ static void warn_silent(const char *program, struct client_engine *client, const
     if (dgraft_words()->replace != NULL) {
         (void)fprintf(
             stderr,
-            "%s: no node answers at %s; start it there with `" CLI_STUB_PROGRAM " serve CARD --id %" PRIu64
+            "%s: no node answers at %s; start it there with `" CLI_STUB_PROGRAM " serve DATABASE --id %" PRIu64
             " --members LIST --key KEY`, whose list has the present members and this one, and no others" FIREWALL_TEXT
             "\n",
             program, shown, change->node);

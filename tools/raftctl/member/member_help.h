@@ -4,7 +4,7 @@
 
 #include <cli_subcommand.h>
 
-#define CHANGE_EXIT_HELP "Exit code: 0 done, 1 refused or in doubt, 2 misuse."
+#define CHANGE_EXIT_HELP "Exit code: 0 done, 1 refused or outcome unknown, 2 misuse."
 
 extern const struct cli_subcommand member_subcommands[];
 

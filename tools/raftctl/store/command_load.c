@@ -74,7 +74,8 @@ static const struct argp_option options[] = {
      "Import the keys and values that `raftctl list --json` wrote to PATH; - is standard input. If a line is invalid, "
      "nothing is stored",
      0},
-    {"rate", 'r', "N", 0, "Store at most N files per second, to leave room for other clients (default: no limit)", 0},
+    {"rate", 'r', "N", 0, "Store at most N files per second, to leave capacity for other clients (default: no limit)",
+     0},
     {0},
 };
 

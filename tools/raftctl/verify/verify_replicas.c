@@ -189,7 +189,7 @@ static void judge_one(struct verify_report *report, unsigned number)
                     DGRAFT_REMEDY_REPLACE(
                         "start the node with its newest directory, or keep this one and make a new one: ", ""),
                     "%.200s: the members know node %u by its disk id %016" PRIx64 ", and this is disk id %016" PRIx64
-                    ": what it holds counts for nothing",
+                    ": its votes and entries are ignored",
                     replica->path, node, store, replica->summary.identity.store);
     } else if (report->members_known && !is_member(&report->members, node) && !is_member(&report->members_next, node)) {
         replica->counts = false;

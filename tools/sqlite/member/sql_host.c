@@ -71,10 +71,11 @@ static bool admit_guest(const struct sql_host *host, int socket, struct sql_acce
     const int file = sql_socket_receive_hello(socket, &hello);
     if (file < 0) {
         return refuse_guest(
-            socket, errno == EMFILE ? "the member's process has too many open files: raise its limit"
-                    : errno == EAGAIN
-                        ? "the guest was silent after it had connected: open the database again"
-                        : "the guest has not passed its descriptor of the card: check that it may pass descriptors");
+            socket,
+            errno == EMFILE ? "the member's process has too many open files: raise its limit"
+            : errno == EAGAIN
+                ? "the guest was silent after it had connected: open the database again"
+                : "the guest has not passed its descriptor of the stub file: check that it may pass descriptors");
     }
 
     sql_socket_limit(socket, 0);
@@ -85,7 +86,8 @@ static bool admit_guest(const struct sql_host *host, int socket, struct sql_acce
         return refuse_guest(socket, "the member's process has another version of dgraft: restart it");
     }
     if (!is_stub || (mode != O_RDONLY && mode != O_RDWR)) {
-        return refuse_guest(socket, "the member knows another file as its card; if that was moved, restart the member");
+        return refuse_guest(socket,
+                            "the member knows another file as its stub file; if that was moved, restart the member");
     }
 
     *access = (struct sql_access){.may_write = mode == O_RDWR, .local = hello.local != 0, .wait_ms = hello.wait_ms};

@@ -241,8 +241,8 @@ static void warn_of_risks(const struct sql_member *member, const struct sql_stub
     sql_stub_warn(stub, member->path);
     if (!sql_sibling_check_journals(member->path, &(struct sql_why){""})) {
         sql_log(SQLITE_WARNING, member->path,
-                "a plain database has left a `-wal` or `-journal` file beside the card, whose commits are not "
-                "replicated: move it away, or SQLite without the extension may play it into the card");
+                "a plain database has left a `-wal` or `-journal` file beside the stub file, whose commits are not "
+                "replicated: move it away, or SQLite without the extension may play it into the stub file");
     }
     if (status.members == 1 && status.member[0].id == status.id && sql_stub_member_count(stub) > 1) {
         sql_log(SQLITE_WARNING, member->path,
@@ -339,7 +339,7 @@ static bool open_machine(struct sql_member *member, bool is_new, struct sql_why 
         return SQL_FAIL(why, false,
                         "`" SQL_DATA_NAME "` or `" SQL_OLD_DATA_NAME
                         "` in %s may have commits that the log lacks, and cannot be checked or kept as "
-                        "`" SQL_LOST_DATA_NAME "`: %s. Delete neither; mend the cause, and start again",
+                        "`" SQL_LOST_DATA_NAME "`: %s. Delete neither; fix the cause, and start again",
                         member->directory, strerror(error));
     }
     return sql_fail_io(why, error, member->directory) == SQLITE_OK;
@@ -605,7 +605,7 @@ int sql_member_find(const struct sql_start *start, struct sql_queue **queue, str
     if (exists ? found.st_uid != geteuid() : geteuid() == 0 && stat(start->path, &found) == 0 && found.st_uid != 0) {
         return SQL_FAIL(why, SQLITE_PERM,
                         "only user %u can be the member: run the program or `dgraft-sqlite serve` as that user, or "
-                        "`chown -R` the card and its directory",
+                        "`chown -R` the stub file and its directory",
                         (unsigned)found.st_uid);
     }
 

@@ -70,12 +70,13 @@ bool sql_sibling_check_new(const char *path, struct sql_why *why)
         return SQL_FAIL(why, false, "`" SQL_PROGRAM " import` or `restore` has not finished here: run it again");
     }
 
-    return SQL_FAIL(why, false,
-                    "%s" SQL_DIRECTORY_SUFFIX
-                    " has a member's data, but this file is not its card: put the card back, or write `" SQL_PROGRAM
-                    " = 1` into a new one and give the settings again. Then `.restore` in the sqlite3 shell brings a "
-                    "plain backup into the cluster. To use a plain file instead, move the directory away",
-                    path);
+    return SQL_FAIL(
+        why, false,
+        "%s" SQL_DIRECTORY_SUFFIX
+        " has a member's data, but this file is not its stub file: put the stub file back, or write `" SQL_PROGRAM
+        " = 1` into a new one and give the settings again. Then `.restore` in the sqlite3 shell brings a "
+        "plain backup into the cluster. To use a plain file instead, move the directory away",
+        path);
 }
 
 /* Returns whether a file has only zeros, as when a crash has interrupted its first commit. */

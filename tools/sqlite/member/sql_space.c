@@ -20,7 +20,7 @@ static int check_logs(struct sql_cluster *cluster, uint64_t change_bytes, struct
     cluster->has_room_until_ns = 0;
     if (status.lacks_room) {
         return SQL_FAIL(why, SQLITE_FULL,
-                        "not committed: %s has no room for more log and a snapshot: `raftctl status` says what to do",
+                        "not committed: %s is too full for more log and a snapshot: `raftctl status` says what to do",
                         cluster->machine.directory);
     }
     if (status.majority_lacks_room) {
@@ -41,7 +41,7 @@ static int check_room(struct sql_cluster *cluster, uint64_t change_bytes, uint64
     }
     if (error != 0) {
         return SQL_FAIL(why, SQLITE_FULL,
-                        "not committed: %s has no room for it and %u MiB more (%s): remove other files there, or "
+                        "not committed: %s is too full for it and %u MiB more (%s): remove other files there, or "
                         "enlarge the volume",
                         cluster->machine.directory, (unsigned)(SQL_MARGIN_BYTES >> 20), sql_error_text(error));
     }

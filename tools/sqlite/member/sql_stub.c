@@ -242,12 +242,12 @@ bool sql_stub_parse(const uint8_t *bytes, size_t size, const char *folder, struc
     struct sql_why cause;
     const char *fault;
     if (!cli_stub_is_recognized(bytes, size)) {
-        return SQL_FAIL(why, false,
-                        "this is not the card of a replicated database; `dgraft-sqlite import` makes one of a plain "
-                        "database");
+        return SQL_FAIL(
+            why, false,
+            "this is not the stub file of a replicated database; `dgraft-sqlite import` makes one of a plain database");
     }
     if (size > SQL_STUB_BYTES_MAX) {
-        return SQL_FAIL(why, false, "the card has more than %u bytes: shorten it", SQL_STUB_BYTES_MAX);
+        return SQL_FAIL(why, false, "the stub file has more than %u bytes: shorten it", SQL_STUB_BYTES_MAX);
     }
 
     for (unsigned line = 1; (fault = parse_line(&text, &setting)) != NULL; line++) {

@@ -112,7 +112,7 @@ static bool remove_journals(const char *path, struct sql_why *why)
 
     return sql_sibling_check_journals(path, why) || SQL_FAIL(why, false,
                                                              "SQLite has not taken its WAL file or journal in: check "
-                                                             "that the disk has room, and that no program uses it");
+                                                             "that the disk has space, and that no program uses it");
 }
 
 static bool check_file(const char *path, struct sql_why *why)

@@ -171,12 +171,12 @@ static bool replace_original(const struct sql_target *target, int file, const ch
     const int lock = open(sql_member_directory(target->path, directory), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     bool done = (lock >= 0 && flock(lock, LOCK_EX | LOCK_NB) == 0 && dgraft_draft_copy_access(file, target->path) &&
                  fsync(file) == 0) ||
-                SQL_FAIL(why, false, "cannot give its card the same owner, group and mode: %s; try it as root",
+                SQL_FAIL(why, false, "cannot give its stub file the same owner, group and mode: %s; try it as root",
                          strerror(errno));
 
     done = done && sql_original_keep(target->original, why);
     done = done && (dgraft_draft_publish(file, draft, target->path) == DRAFT_PUBLISHED ||
-                    SQL_FAIL(why, false, "cannot write its card: %s", strerror(errno)));
+                    SQL_FAIL(why, false, "cannot write its stub file: %s", strerror(errno)));
     if (done && !sql_original_is_undisturbed(target->original, why)) {
         done = false;
         if (link(target->path, draft) != 0 || !dgraft_draft_sync_name(file, draft) ||
@@ -225,7 +225,7 @@ bool sql_target_publish_member(struct sql_target *target, const struct sql_stub 
     struct sql_why cause;
     const bool had_directory = access(sql_member_directory(target->path, directory), F_OK) == 0;
     if (!sql_stub_write(sql_sibling_name(target->path, SQL_DRAFT_SUFFIX, draft), mode_of(target), stub, &cause)) {
-        sql_explain(why, "the card %.300s: %.400s", target->path, cause.text);
+        sql_explain(why, "the stub file %.300s: %.400s", target->path, cause.text);
     } else if (publish_stub(target, draft, why)) {
         return true;
     }

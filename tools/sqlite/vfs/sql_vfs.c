@@ -189,7 +189,8 @@ static int open_plain(const struct opening *opening, sqlite3_file *file, int *ou
         return SQLITE_CANTOPEN;
     }
     if (names_vfs(opening->uri, "dgraft")) {
-        sql_log(SQLITE_WARNING, opening->name, "this file is not replicated: it has no card, and the URI no `members`");
+        sql_log(SQLITE_WARNING, opening->name,
+                "this file is not replicated: it has no stub file, and the URI no `members`");
     } else if (sqlite3_uri_parameter(opening->uri, "members") != NULL) {
         sql_log(SQLITE_WARNING, opening->name, "this file is not replicated: its URI lacks vfs=dgraft");
     }
@@ -254,8 +255,8 @@ static int open_database(const sqlite3_vfs *vfs, const char *name, sqlite3_file 
                                     vfs != &pair.quiet && !names_vfs(uri, "unix")};
     if (opening.kind != KIND_STUB && sql_environment_requires(system_vfs, name)) {
         sql_log(SQLITE_CANTOPEN, name,
-                SQL_REQUIRE_VARIABLE " names this path, but it has no card that this user can read: check that its "
-                                     "volume is mounted, or run `dgraft-sqlite import`");
+                SQL_REQUIRE_VARIABLE " names this path, but it has no stub file that this user can read: check that "
+                                     "its volume is mounted, or run `dgraft-sqlite import`");
         return SQLITE_CANTOPEN;
     }
 

@@ -328,7 +328,7 @@ Test(stored_room, a_snapshot_that_cannot_fit_is_not_received_again_and_again)
     stored_start(1);
     rig_run(&cluster, 10000);
     const struct dgraft_driver_status status = rig_status(&cluster, 1);
-    cr_assert(status.lacks_room && strstr(status.unhealthy_why, "make room") != NULL, "%s", status.unhealthy_why);
+    cr_assert(status.lacks_room && strstr(status.unhealthy_why, "free some") != NULL, "%s", status.unhealthy_why);
     cr_assert(status.snapshots.chunks_stored == 0 && status.frames_received < 10000);
     leave_room(8000000);
     stored_await_count(1, 21, 5000);

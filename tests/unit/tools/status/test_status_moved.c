@@ -74,9 +74,10 @@ Test(status_moved, nodes_that_do_not_find_each_other_learn_their_addresses_while
            "them; node 1 answers at h:11, and nothing at its address h:1; node 2 answers at h:12, and nothing at its "
            "address h:2; node 3 answers at h:13, and nothing at its address h:3");
     cr_assert(judged.passing); /* a leader may still be elected */
-    expect(false, (const char *const[]){"h:11", "h:12", "h:3"}, 0,
-           "no leader: 3 of 3 reachable; an election is under way: look again; node 1 answers at h:11, and nothing at "
-           "its address h:1: if it has moved, tell the others when there is a leader: `raftctl member move 1=h:11`; "
-           "node 2 answers at h:12, and nothing at its address h:2: if it has moved, tell the others when there is a "
-           "leader: `raftctl member move 2=h:12`");
+    expect(
+        false, (const char *const[]){"h:11", "h:12", "h:3"}, 0,
+        "no leader: 3 of 3 reachable; an election is in progress: look again; node 1 answers at h:11, and nothing at "
+        "its address h:1: if it has moved, tell the others when there is a leader: `raftctl member move 1=h:11`; "
+        "node 2 answers at h:12, and nothing at its address h:2: if it has moved, tell the others when there is a "
+        "leader: `raftctl member move 2=h:12`");
 }

@@ -147,10 +147,10 @@ Test(status_verdict, names_disks_of_another_cluster)
     row("h:3", SAYS(3, 0, "\"poisoned\":\"why\""));
     expect(
         false,
-        "no leader: 3 of 3 reachable; too few voters take part to elect a leader; the disk of node 2 is new, and does "
+        "no leader: 3 of 3 reachable; too few voters can vote to elect a leader; the disk of node 2 is new, and does "
         "not vote, because node 1 remembers another one. For node 2: bring back its old disk. If that is lost for "
-        "good, `raftctl verify` on the directories that are left names the one for `raftctl restore`; node 3 takes no "
-        "part: why");
+        "good, `raftctl verify` on the directories that are left names the one for `raftctl restore`; node 3 has "
+        "halted: why");
 }
 
 Test(status_verdict, names_what_a_disk_lacks)
@@ -159,7 +159,7 @@ Test(status_verdict, names_what_a_disk_lacks)
         const char *said, *words;
     } rows[] = {
         {"\"disk\":{\"lacks_room\":true},\"since\":{\"disk_ms\":240000}",
-         "the disk of node 3 is short of room for its log or its next snapshot (for 4 min): "
+         "the disk of node 3 is too full for its log or its next snapshot (for 4 min): "
          "free some space or inodes, but delete nothing in its directory"},
         {"\"snapshots\":{\"failed\":3,\"last_failed\":true}",
          "node 3 could not store its last snapshot: read its log, and free some space if its disk is full; it tries "
@@ -169,7 +169,7 @@ Test(status_verdict, names_what_a_disk_lacks)
          "the disk of node 3 is full or out of inodes: free some space or inodes, but delete nothing in its "
          "directory" FRAGILE},
         {"\"disk\":{\"waits_for_room\":true,\"other_shortage\":true},\"poisoned\":\"too many open files\"",
-         "node 3 takes no part: too many open files" FRAGILE},
+         "node 3 has halted: too many open files" FRAGILE},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         char said[1000];
@@ -233,7 +233,7 @@ Test(status_verdict, tells_an_election_from_an_outage)
     row("h:1", NODE(1, "CANDIDATE", 6, 0));
     row("h:2", NODE(2, "FOLLOWER", 6, 0));
     row("h:3", NODE(3, "FOLLOWER", 6, 0));
-    expect(false, "no leader: 3 of 3 reachable; an election is under way: look again");
+    expect(false, "no leader: 3 of 3 reachable; an election is in progress: look again");
     row("h:1", NODE(1, "FOLLOWER", 6, 0));
     row("h:2", NODE(2, "FOLLOWER", 6, 0));
     row("h:3", NODE(3, "FOLLOWER", 6, 0));
@@ -258,7 +258,7 @@ Test(status_verdict, names_a_node_whose_disk_failed)
         "{\"node\":1,\"role\":\"FOLLOWER\",\"term\":5,\"leader\":2,\"poisoned\":\"fsync: I/O error\"," MEMBERS "}");
     row("h:2", NODE(2, "LEADER", 5, 2));
     row("h:3", NODE(3, "FOLLOWER", 5, 2));
-    expect(false, "not healthy: node 2 leads term 5, 3 of 3 reachable; node 1 takes no part: fsync: I/O error" FRAGILE);
+    expect(false, "not healthy: node 2 leads term 5, 3 of 3 reachable; node 1 has halted: fsync: I/O error" FRAGILE);
 }
 
 Test(status_verdict, knows_two_clusters_apart)
@@ -362,7 +362,7 @@ Test(status_verdict, a_node_that_lacks_entries_is_not_well)
 
 #define RECOVERS(id, term, leader)                                                                                     \
     "{\"node\":" #id ",\"role\":\"FOLLOWER\",\"term\":" #term ",\"leader\":" #leader ",\"recovering\":true," MEMBERS "}"
-#define FORGOT(id) "node " #id " is recovering: it has forgotten what it had promised, and does not vote yet"
+#define FORGOT(id) "node " #id " is recovering: it has lost its term, vote or log tail, and does not vote yet"
 #define KEEP_ALL   "check its disk, keep all directories as they are, and start any voter that is down"
 
 Test(status_verdict, names_the_member_that_may_have_the_entries_needed_for_an_election)
@@ -455,7 +455,8 @@ Test(status_verdict, recovering_members_cannot_elect_a_leader)
     row("h:3", RECOVERS(3, 5, 0));
     expect(
         false,
-        "no leader: 3 of 3 reachable; too few voters remember what they promised, and nobody can be elected: keep all "
+        "no leader: 3 of 3 reachable; too many voters have lost their term, vote or log tail, and no leader can be "
+        "elected: keep all "
         "directories as they are, and bring back the disk, or the file `state`, that one of them lost. If each is lost "
         "for good, `raftctl verify` on the directories that are left names the one for `raftctl restore`; " FORGOT(
             1) ", and " FORGOT(3) ": in each case, " KEEP_ALL);
@@ -660,7 +661,7 @@ Test(status_verdict, counts_the_old_and_the_new_voters_separately)
     row("h:1", JOINT(1, "outgoing"));
     row("h:2", JOINT(2, "outgoing"));
     row("h:3", NULL);
-    expect(false, "no leader: 2 of 3 reachable; an election is under way: look again");
+    expect(false, "no leader: 2 of 3 reachable; an election is in progress: look again");
 }
 
 #define SINCE(id, leader, times)                                                                                       \
@@ -749,9 +750,9 @@ Test(status_verdict, quotes_what_a_node_says_about_its_fault)
     expect_of_leader("\"health\":{\"cause\":\"nothing_committed\"},\"unhealthy_why\":\"entries wait\"",
                      "; the leader reports: entries wait");
     expect_of_leader("\"health\":{\"fault\":\"a write failed\"},\"poisoned\":\"a write failed; check the disk\"",
-                     "; node 1 takes no part: a write failed; check the disk");
-    expect_of_leader("\"health\":{\"wrong_from\":7},\"comparison\":{\"why\":\"its state is wrong\"}",
-                     "; node 1 reports: its state is wrong");
+                     "; node 1 has halted: a write failed; check the disk");
+    expect_of_leader("\"health\":{\"wrong_from\":7},\"comparison\":{\"why\":\"its state has diverged\"}",
+                     "; node 1 reports: its state has diverged");
 }
 
 Test(status_verdict, a_node_may_be_too_old_for_an_unknown_version)

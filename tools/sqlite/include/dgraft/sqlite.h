@@ -15,8 +15,8 @@ struct dgraft_replica;
 struct sqlite3;
 
 /* Registers the VFS "dgraft", and returns an SQLite result code. If `make_default` is not 0, it also becomes the
- * default VFS. A path that holds a stub file (a *card*) then opens as a replicated database, and all other files stay
- * plain. This function initializes SQLite, so call sqlite3_config before it. It may be called more than once. */
+ * default VFS. A path that holds a stub file then opens as a replicated database, and all other files stay plain.
+ * This function initializes SQLite, so call sqlite3_config before it. It may be called more than once. */
 int dgraft_sqlite_register(int make_default);
 
 /* Returns the replica of a connection's main database. Pass it to the functions of replica.h for the status, metrics,

@@ -88,7 +88,7 @@ static int keep_whole(const char *path, const char *directory)
 
     (void)sql_directory_sync(directory);
     sql_log(SQLITE_WARNING, path,
-            "the log lacks the database file's last commit, so a new file is built. The old one takes room as "
+            "the log lacks the database file's last commit, so a new file is built. The old one is kept as "
             "`" SQL_OLD_DATA_NAME "` until the member has caught up");
     sql_explain(&why,
                 "the disk has lost or damaged confirmed writes, so that file also stays as %s/" SQL_LOST_DATA_NAME

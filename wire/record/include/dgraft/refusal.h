@@ -26,7 +26,7 @@ extern "C" {
     X(RECEIVER, 12, "meant for another node")                                                                          \
     X(STORE, 13, "from another disk than this node id had before")                                                     \
     X(ORDER, 14, "indexes or terms of entries are out of order")                                                       \
-    X(MEMORY, 15, "no room to reassemble its fragments")                                                               \
+    X(MEMORY, 15, "no memory to reassemble its fragments")                                                             \
     X(PADDING, 16, "bytes that must be zero are not")                                                                  \
     X(CHAIN, 17, "does not follow the batch before it")                                                                \
     X(EMPTY, 18, "nothing but zeros")                                                                                  \

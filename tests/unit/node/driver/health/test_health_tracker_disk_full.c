@@ -81,7 +81,7 @@ Test(full_disks, of_a_follower_end_its_part_until_there_is_free_space)
     rig_commit(&cluster, 30);
     struct dgraft_driver_status status = rig_status(&cluster, NODE);
     cr_assert(status.poisoned && status.core.poisoned && status.waits_for_room);
-    cr_assert_not_null(strstr(status.poisoned_why.text, "make room on this file system"), "%s",
+    cr_assert_not_null(strstr(status.poisoned_why.text, "free some space on this file system"), "%s",
                        status.poisoned_why.text);
     const dgraft_index before = status.core.durable;
     rig_run(&cluster, 5000);

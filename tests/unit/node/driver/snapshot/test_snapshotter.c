@@ -174,7 +174,7 @@ Test(snapshots, that_the_machine_or_the_disk_refuses_leave_the_node_as_it_is)
     cr_assert_eq(rig_status(&cluster, 1).snapshots.failed, 3u);
     cr_assert(rig_status(&cluster, 1).snapshot_failed);
     cr_assert(!rig_status(&cluster, 1).poisoned);
-    cr_assert(strstr(warning, "make room") != NULL && strstr(warning, "start again") == NULL, "%s", warning);
+    cr_assert(strstr(warning, "free some") != NULL && strstr(warning, "start again") == NULL, "%s", warning);
     cluster.nodes[1].machine.padding = 1000;
     rig_commit(&cluster, 60);
     rig_run(&cluster, 50);
