@@ -1,4 +1,4 @@
-/* What the engine must know about a protocol. client/kv has the face of kv.h and raftctl, client/caller that of
+/* What the engine must know about a protocol. client/kv has the frontend of kv.h and raftctl, client/caller that of
  * caller.h. */
 #ifndef CLIENT_FRONTEND_H
 #define CLIENT_FRONTEND_H

@@ -1,7 +1,7 @@
 /* Decides when a client hangs up on a given server, which may be a balancer: a new link may lead to another member.
  *
  * That is the only way to the leader if the member does not relay, if a firewall drops what it relays, or if it is cut
- * off. The client has patience only with a link that has relayed something. */
+ * off. The client waits longer only for a link that has relayed something. */
 #include "client_state.h"
 
 /* Longer than most elections, during which a new link might lead to the failed leader. */

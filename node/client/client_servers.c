@@ -198,7 +198,7 @@ static void sleep_moment(void)
     (void)nanosleep(&moment, NULL);
 }
 
-/* Waits for the lookup of a name, as long as the client's patience lasts. */
+/* Waits for the lookup of a name, for as long as the client may wait. */
 static void await_name(struct client_engine *client, struct client_server *server)
 {
     const dgraft_time_ns begun_ns = client_now(client);

@@ -63,8 +63,8 @@ bool dgraft_client_socket_sees_closed_port(struct client_engine *client);
 /* Ends the TCP link to an address. The next datagram makes a new one. */
 void dgraft_client_socket_hang_up(struct client_engine *client, const struct dgraft_address *address);
 
-/* If the answer to a busy, lasting client's attempt is late, a datagram should test the watched port. The first returns
- * when; UINT64_MAX: never. The second notes that one is sent. */
+/* If the answer to a busy, persistent client's attempt is late, a datagram should test the watched port. The first
+ * returns when; UINT64_MAX: never. The second notes that one is sent. */
 dgraft_time_ns dgraft_client_socket_port_test_at(const struct client_engine *client,
                                                  const struct client_attempt *attempt);
 void dgraft_client_socket_note_port_test(struct client_engine *client, dgraft_time_ns now_ns);

@@ -1,4 +1,5 @@
-/* Acts on what the assessor finds (health_tracker.h): tells the core when this node is unfit to lead, or must stop. */
+/* Acts on what the health tracker finds (health_tracker.h): tells the core when this node is unfit to lead, or must
+ * stop. */
 #include "driver_top.h"
 
 static void step_poisoned(struct dgraft_driver *driver)

@@ -1,8 +1,8 @@
 /* Decides when clients' requests are dropped, so that the members still hear each other.
  *
  * On a shared socket, votes and appends wait behind clients' requests, and clients that wait send more of them. A turn
- * is crowded if a limit stops its receiving, and most datagrams were such requests. After OVERLOADED_NS of crowded turns,
- * a node drops the requests unanswered, which costs little, until a turn is not crowded.
+ * is overloaded if a limit stops its receiving, and most datagrams were such requests. After OVERLOADED_NS of
+ * overloaded turns, a node drops the requests unanswered, which costs little, until a turn is not overloaded.
  *
  * A node without a leader goes on for ELECTION_NS more. Its answers would only bring the clients back sooner, and on a
  * busy machine they use up its share of the processor, so that its votes come too late.
@@ -88,8 +88,8 @@ bool dgraft_driver_overload_admit(struct driver_overload *overload, const struct
     return !overload->drops;
 }
 
-/* The members' own traffic makes no turn crowded, or a follower that catches up would ignore its clients. Requests that
- * are left in the clients' transport have not been counted. */
+/* The members' own traffic makes no turn overloaded, or a follower that catches up would ignore its clients. Requests
+ * that are left in the clients' transport have not been counted. */
 void dgraft_driver_overload_end(struct driver_overload *overload, struct driver_intake intake, dgraft_time_ns now_ns)
 {
     if (!overload->is_overloaded) {

@@ -17,7 +17,7 @@
  *   driver_jobs.c     the order of the jobs on files
  *   driver_start.c    starts the core with the contents of the storage
  *   driver_reopen.c   opens the storage again, after damage or when a full disk has free space
- *   driver_health.c  tells the core what the assessor finds, and stops the node
+ *   driver_health.c  tells the core what the health tracker finds, and stops the node
  *   driver_step.c     passes one event through the core
  *   driver_check.c    checks the invariants after a turn
  *   driver_actions.c  hands each action to its module

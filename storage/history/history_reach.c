@@ -184,7 +184,7 @@ struct history_tap {
     struct reach reach;
     struct dgraft_inspect_summary assumed; /* what the inspection is expected to find */
     bool is_valid;                         /* no read has failed, and the segments came in order */
-    uint64_t offset;                       /* of the next batch that the survey needs; 0: none in this segment */
+    uint64_t offset;                       /* of the next batch that the scan needs; 0: none in this segment */
     struct dgraft_batch undated;           /* waits for its first record; count 0: none does */
 };
 

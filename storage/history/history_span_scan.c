@@ -119,7 +119,7 @@ static int read_segment(struct span_scan *span_scan, struct dgraft_scan *scan, e
     return depth == SPAN_SCAN_NO_BATCH ? 0 : read_batches(span_scan, scan, DGRAFT_BLOCK_BYTES, depth);
 }
 
-/* Reads the survey's current segment, from the batch at `offset` on; 0: from its header on. */
+/* Reads the scan's current segment, from the batch at `offset` on; 0: from its header on. */
 static int read_file(struct span_scan *span_scan, struct dgraft_disk *disk, uint64_t disk_id, uint64_t offset,
                      enum span_scan_depth depth)
 {

@@ -1,7 +1,7 @@
 /* Reads segments to find the spans of a log that can be restored (history_spans.h).
  *
- * A node cannot read all kept segments at each start. So an empty file marks each one that has a break (log_breaks.h). A
- * quick survey reads these, their neighbours and the oldest segment. */
+ * A node cannot read all kept segments at each start. So an empty file marks each one that has a break (log_breaks.h).
+ * A quick scan reads these, their neighbours and the oldest segment. */
 #ifndef DGRAFT_STORAGE_HISTORY_SPAN_SCAN_H
 #define DGRAFT_STORAGE_HISTORY_SPAN_SCAN_H
 
@@ -18,7 +18,7 @@ enum span_scan_depth {
     SPAN_SCAN_WHOLE_BATCHES /* as SPAN_SCAN_CONTENTS, but takes the memory to read a large batch only once */
 };
 
-/* The segments that a quick survey reads besides the oldest, in ascending order. */
+/* The segments that a quick scan reads besides the oldest, in ascending order. */
 struct span_scan_stops {
     uint64_t oldest; /* gaps before this segment were too many to note */
     uint32_t count;
@@ -46,7 +46,7 @@ void dgraft_span_scan_read_rest(struct span_scan *span_scan, struct dgraft_disk 
  * stores them much later. */
 void dgraft_span_scan_date_batch(struct dgraft_batch *batch, const struct dgraft_record *first);
 
-/* Reads the next segment of a quick survey, which begins with `oldest`. Returns false after the last one. */
+/* Reads the next segment of a quick scan, which begins with `oldest`. Returns false after the last one. */
 bool dgraft_span_scan_step(struct span_scan *span_scan, struct dgraft_disk *disk, uint64_t disk_id, uint64_t oldest,
                            const struct span_scan_stops *stops);
 

@@ -1,4 +1,4 @@
-/* Where a log tells the survey of its history (history_span_scan.h) to look. */
+/* Where a log tells the scan of its history (history_span_scan.h) to look. */
 #ifndef DGRAFT_STORAGE_LOG_BREAKS_H
 #define DGRAFT_STORAGE_LOG_BREAKS_H
 

@@ -5,7 +5,7 @@ dgraft_fuzzer(sql_command INPUT_BYTES_MAX 1024 COVERS "commands of replicated SQ
               LINKS sql_member INCLUDES "${sql_program}")
 dgraft_fuzzer(sql_state INPUT_BYTES_MAX 1280 COVERS "saved states and checkpoints of replicated SQLite"
               SOURCES targets/fuzz_sql_state.c RIG support/scratch_folder.c LINKS sql_state)
-dgraft_fuzzer(sql_stub INPUT_BYTES_MAX 1100 COVERS "cards and URI settings of replicated SQLite"
+dgraft_fuzzer(sql_stub INPUT_BYTES_MAX 1100 COVERS "stub files and URI settings of replicated SQLite"
               SOURCES targets/fuzz_sql_stub.c RIG support/scratch_folder.c LINKS sql_member)
 dgraft_fuzzer(sql_wal INPUT_BYTES_MAX 2400 COVERS "WAL files of plain databases that are imported"
               SOURCES targets/fuzz_sql_wal.c "${sql_program}/sql_wal.c" RIG support/scratch_folder.c

@@ -1,7 +1,7 @@
 # Replicated SQLite (docs/sqlite.md). Each folder sees only those before it:
 #
 #   state    the replicated file and its commands; knows nothing of SQLite
-#   member   connections, the write token, guests and cards; uses only SQLite's result codes
+#   member   connections, the write token, guests and stub files; uses only SQLite's result codes
 #   vfs      the extension, and the library for LD_PRELOAD
 #   program  dgraft-sqlite
 find_package(SQLite3 3.32 QUIET)

@@ -1,4 +1,4 @@
-/* The calls of dgraft/caller.h: a shared client with the face of caller_frontend.c. */
+/* The calls of dgraft/caller.h: a shared client with the frontend of caller_frontend.c. */
 #include "caller_request.h"
 #include "client_threads.h"
 

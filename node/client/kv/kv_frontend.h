@@ -7,7 +7,7 @@
 
 const struct client_frontend *dgraft_client_kv_frontend(void);
 
-/* As dgraft_client_open_with, for a BRIEF client with this face on the system's host. */
+/* As dgraft_client_open_with, for a BRIEF client with this frontend on the system's host. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_client_open(const char *servers, const char *key_file,
                                                       dgraft_time_ns timeout_ns, struct client_engine **out, char *why,
                                                       size_t why_bytes);

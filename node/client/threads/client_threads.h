@@ -19,7 +19,7 @@ struct shared_settings {
     uint32_t program;    /* of a caller */
 };
 
-/* Opens a LASTING client. Returns NULL and a sentence on failure. */
+/* Opens a PERSISTENT client. Returns NULL and a sentence on failure. */
 struct shared_client *dgraft_client_open_shared(const struct shared_settings *settings, const char *servers,
                                                 const char *key_file, char why[CLIENT_WHY_BYTES]);
 

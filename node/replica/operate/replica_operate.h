@@ -27,7 +27,7 @@ enum {
  *                                            \--> REFUSED
  *
  * Each stage after READING ends as DONE as soon as this member sees the result. ACCEPTED also ends after another read,
- * because somebody else may have undone the result. REFUSED waits only while an unsettled list shows the result. */
+ * because somebody else may have undone the result. REFUSED waits only while a pending list shows the result. */
 enum operation_stage { STAGE_IDLE = 0, STAGE_READING, STAGE_REQUESTING, STAGE_ACCEPTED, STAGE_REFUSED };
 
 /* How far the oldest operation is. */

@@ -1,5 +1,5 @@
-/* A card of replicated SQLite that parses has the same settings after it is written again. The input is also tried as a
- * value from a URI. */
+/* A stub file of replicated SQLite that parses has the same settings after it is written again. The input is also tried
+ * as a value from a URI. */
 #include "input_reader.h"
 #include "scratch_folder.h"
 #include "sql_stub.h"

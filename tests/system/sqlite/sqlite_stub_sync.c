@@ -1,5 +1,5 @@
-/* A new card's name is made durable even in a folder that cannot be read, and a failure of that is reported. A card
- * that grows is whole with its old size, too, until the new one is durable. */
+/* A new stub file's name is made durable even in a folder that cannot be read, and a failure of that is reported. A
+ * stub file that grows is whole with its old size, too, until the new one is durable. */
 #include "harness.h"
 #include "sql_stub.h"
 #include "temp_directory.h"

@@ -1,4 +1,4 @@
-"""`dgraft-sqlite serve` beside programs, and raftctl with a card."""
+"""`dgraft-sqlite serve` beside programs, and raftctl with a stub file."""
 
 import json
 import os

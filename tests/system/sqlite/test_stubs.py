@@ -1,4 +1,4 @@
-"""Opening: cards, URIs and directories."""
+"""Opening: stub files, URIs and directories."""
 
 import shutil
 import sqlite3

@@ -1,4 +1,4 @@
-"""What a member and its guests do when their process lacks something, or the card is replaced."""
+"""What a member and its guests do when their process lacks something, or the stub file is replaced."""
 
 import os
 import shutil

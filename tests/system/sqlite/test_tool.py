@@ -98,7 +98,7 @@ class Tool(Case):
         self.assertEqual(values_in("again"), ["ok", "1"])
 
     def test_the_stored_example_of_format_1_opens(self):
-        """It has a card, a checkpoint, a snapshot, and commands after both."""
+        """It has a stub file, a checkpoint, a snapshot, and commands after both."""
         shutil.unpack_archive(HERE / "format1.tar.xz")
         run(TOOL, "export", "m1", "plain")
         self.assertEqual(values_in("plain"), ["ok", "saved", "logged"])

@@ -176,7 +176,7 @@ FAKE(ssize_t, pread, int file, void *bytes, size_t size, off_t offset)
     return set_errno(DISK(pread, file - FIRST_DESCRIPTOR, bytes, size, (uint64_t)offset));
 }
 
-/* Only cards are read like this, and in one piece. */
+/* Only stub files are read like this, and in one piece. */
 FAKE(ssize_t, read, int file, void *bytes, size_t size)
 {
     return fake_pread(file, bytes, size, 0);

@@ -113,7 +113,7 @@ static int get_characteristics(sqlite3_file *base)
     return SQLITE_IOCAP_POWERSAFE_OVERWRITE;
 }
 
-/* A file begins empty, except for the card, which the extension reads through this VFS. */
+/* A file begins empty, except for the stub file, which the extension reads through this VFS. */
 static int open_file(sqlite3_vfs *vfs, const char *name, sqlite3_file *base, int flags, int *out_flags)
 {
     static const sqlite3_io_methods methods = {.iVersion = 1,

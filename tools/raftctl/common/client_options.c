@@ -49,7 +49,7 @@ const char *client_raftd_key(const char *key_file, char *text, size_t text_bytes
     return text;
 }
 
-/* The key in the environment may be another cluster's, so the card's comes first. */
+/* The key in the environment may be another cluster's, so the stub file's comes first. */
 const char *client_servers(const char *given, const char **key_file)
 {
     static struct cli_stub stub;

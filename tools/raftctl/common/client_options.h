@@ -20,8 +20,8 @@ const char *client_key_file(const char *given);
 #define CLIENT_NO_MEMBERS_TEXT                                                                                         \
     "this stub file has no `members`, so its member has no port to ask: give it a list of one"
 
-/* Returns the list of servers: the given one, or that in the card at this path; NULL: the card has none. Sets *key_file,
- * unless it is given. */
+/* Returns the list of servers: the given one, or that in the stub file at this path; NULL: it has none. Sets
+ * *key_file, unless it is given. */
 const char *client_servers(const char *given, const char **key_file);
 
 /* Writes the option that a raftd needs to join servers which are asked with this key file: "" without one. Nodes do not

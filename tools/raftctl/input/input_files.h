@@ -26,8 +26,8 @@ struct input {
 const char *input_name(const char *path);
 
 /* Unpacks a path if necessary, and lists what it holds: each node's directory, and each file of dgraft outside of
- * those. A path that needs no unpacking, or cannot be opened, is listed as it is. A path may lead into an archive. The card
- * of a replicated SQLite database stands for its replica's directory. */
+ * those. A path that needs no unpacking, or cannot be opened, is listed as it is. A path may lead into an archive. The
+ * stub file of a replicated SQLite database stands for its replica's directory. */
 bool input_open(const char *path, struct input *input);
 
 /* As input_open, but prints the reason for a failure, after the name of the program. */

@@ -12,7 +12,7 @@
 
 struct sql_cluster {
     struct sql_machine machine; /* first, because the replica passes it to `log` */
-    const char *path;           /* of the card */
+    const char *path;           /* of the stub file */
     unsigned id;
     uint32_t first_counter; /* in the database file's header at the start */
     struct dgraft_replica *replica;

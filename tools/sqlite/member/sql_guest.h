@@ -6,7 +6,7 @@
 
 struct sql_guest;
 
-/* `card` is a descriptor of the card. `directory` is retained. */
+/* `stub` is a descriptor of the stub file. `directory` is retained. */
 int sql_guest_open(const char *directory, int stub, struct sql_access access, struct sql_guest **guest,
                    struct sql_why *why);
 

@@ -124,7 +124,7 @@ static int find_member(struct sql_link *link, const struct sql_start *start, uin
     return code == SQLITE_OK ? code : SQLITE_CANTOPEN;
 }
 
-/* If the member has started with the corrections, the card has them by now. */
+/* If the member has started with the corrections, the stub file has them by now. */
 static int check_corrections(struct sql_link *link, const struct sql_stub *corrections)
 {
     struct sql_stub stub = {{NULL}};

@@ -8,7 +8,7 @@
 
 /* Set the first three fields in a zeroed struct. */
 struct sql_link {
-    const char *path; /* of the card: absolute, retained */
+    const char *path; /* of the stub file: absolute, retained */
     struct sql_access access;
     bool guest_only;
     char *directory;
@@ -21,7 +21,7 @@ struct sql_link {
     struct sql_why why;  /* of the last failure other than SQLITE_BUSY */
 };
 
-/* Sets `access.wait_ms`, and clears `access.may_write` if this user may not write the card. */
+/* Sets `access.wait_ms`, and clears `access.may_write` if this user may not write the stub file. */
 int sql_link_open(struct sql_link *link, const struct sql_start *start);
 
 /* As sql_connection_call. */

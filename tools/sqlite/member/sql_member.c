@@ -44,7 +44,7 @@ struct sql_member {
     bool may_be_lost;    /* it has started without a directory, and with `directory_lost` */
     bool serves;
     bool lacks_address; /* its start has failed for that reason */
-    unsigned wait_ms;   /* from its card */
+    unsigned wait_ms;   /* from its stub file */
     int lock;
     struct stat identity; /* of the directory */
     struct sql_last_commit last_commit;
@@ -294,8 +294,8 @@ static bool has_log(const char *directory)
             (has_bytes(directory, SQL_DATA_NAME) || has_entries(path)));
 }
 
-/* `card` already includes the URI's settings, so a card that was copied for a member with another id counts as new. A
- * card that was written again no longer says that its member has run, but the data beside it does. */
+/* `stub` already includes the URI's settings, so a stub file that was copied for a member with another id counts
+ * as new. A stub file that was written again no longer says that its member has run, but the data beside it does. */
 static bool has_run(const struct sql_stub *stub, const char *directory)
 {
     return sql_stub_text(stub, SQL_SETTING_STARTED) != NULL
@@ -413,7 +413,7 @@ static bool open_cluster(struct sql_member *member, const struct sql_start *star
                      why);
     }
 
-    (void)chmod(directory, 0700); /* only the card says who may read */
+    (void)chmod(directory, 0700); /* only the stub file says who may read */
     if (cluster->replica == NULL) {
         if (is_open && has_run_before && start->directory_lost && cluster->machine.state.ledger.version == 0) {
             const struct sql_why cause = *why;
@@ -449,7 +449,7 @@ static bool open_with_stub(struct sql_member *member, const struct sql_start *st
     return opened;
 }
 
-/* Members that have lost their cards, too, cannot tell themselves from new ones. */
+/* Members that have lost their stub files, too, cannot tell themselves from new ones. */
 static void warn_if_empty(struct sql_member *member)
 {
     (void)pthread_mutex_lock(&member->cluster.machine.lock);
@@ -590,7 +590,7 @@ static bool lacks_key(const struct sql_start *start, struct sql_why *why)
     return lacks;
 }
 
-/* Root does not make the directory for another user's card, because that user could then never be the member. */
+/* Root does not make the directory for another user's stub file, because that user could then never be the member. */
 int sql_member_find(const struct sql_start *start, struct sql_queue **queue, struct sql_why *why)
 {
     char directory[PATH_MAX];

@@ -7,7 +7,7 @@
 #include "sql_stub.h"
 
 struct sql_start {
-    const char *path;                   /* of the card, absolute */
+    const char *path;                   /* of the stub file, absolute */
     const struct sql_stub *corrections; /* are stored once the member has started with them */
     bool directory_lost;
     const volatile int *cancel; /* as `cancel_start` in replica.h */
@@ -35,7 +35,7 @@ void sql_member_close_all(void);
  * holds a lock, such as that of malloc. Giving up is as safe as a crash. */
 void sql_member_close_at_exit(void);
 
-/* Returns `directory`, set to that of the card at `path`. */
+/* Returns `directory`, set to that of the stub file at `path`. */
 const char *sql_member_directory(const char *path, char directory[PATH_MAX]);
 
 /* Returns 0 or an errno. Every user may pass through it to the socket. */

@@ -1,11 +1,11 @@
-/* The files beside a database's path, which decide whether a card or a plain database may be put there. */
+/* The files beside a database's path, which decide whether a stub file or a plain database may be put there. */
 #ifndef SQL_SIBLING_H
 #define SQL_SIBLING_H
 
 #include "sql_directory.h"
 #include "sql_report.h"
 
-/* `import` and `restore` write the card under this name before the directory gets any data, and rename it last. */
+/* `import` and `restore` write the stub file under this name before the directory gets any data, and rename it last. */
 #define SQL_DRAFT_SUFFIX ".dgraft-card"
 
 /* Returns `name`, set to the path with the suffix. It is empty if that is too long. */

@@ -1,6 +1,6 @@
 /* The protocol between a guest and its member, format 1, over a Unix stream socket. Structs are sent as they are.
  *
- * The guest begins with a hello, and passes its descriptor of the card with it. The kernel has checked the guest's
+ * The guest begins with a hello, and passes its descriptor of the stub file with it. The kernel has checked the guest's
  * permissions when it opened that, so the member only looks at which file it is and how it was opened. Then come
  * calls (sql_connection.h). The hello and the calls are answered, except for WRITE and END_READ. */
 #ifndef SQL_SOCKET_H
@@ -38,7 +38,7 @@ void sql_socket_limit(int socket, unsigned ms);
 
 bool sql_socket_send_hello(int socket, struct sql_hello hello, int stub);
 
-/* Returns the descriptor of the card, or -1 and errno. EMFILE: it was sent, and this process cannot take it. */
+/* Returns the descriptor of the stub file, or -1 and errno. EMFILE: it was sent, and this process cannot take it. */
 int sql_socket_receive_hello(int socket, struct sql_hello *hello);
 
 /* For one end of a socket. It begins all zero. */

@@ -1,4 +1,4 @@
-/* Parses and writes cards (sql_stub.h). */
+/* Parses and writes stub files (sql_stub.h). */
 #include "sql_stub.h"
 
 #include "cli_nearest.h"
@@ -45,7 +45,8 @@ static const char *parse_line(struct cli_text *text, struct cli_setting *setting
     return fault != NULL ? fault : "";
 }
 
-/* 0.7.0 refuses a card with a value that does not read back in these quotes, whichever the card itself uses. */
+/* 0.7.0 refuses a stub file with a value that does not read back in these quotes, whichever the stub file itself
+ * uses. */
 static const char *usual_quote(const char *value)
 {
     return strpbrk(value, " \t#") != NULL ? "\"" : "";
@@ -293,8 +294,9 @@ bool sql_stub_read(const char *path, struct sql_stub *stub, struct sql_why *why)
            follow_key_link(stub, why);
 }
 
-/* A card is written in place, because guests know it by its inode. It first grows by empty lines, and the text is padded to
- * the old size. So the card is valid whichever of its sizes a power failure leaves. Returns 0 or an errno. */
+/* A stub file is written in place, because guests know it by its inode. It first grows by empty lines, and the text is
+ * padded to the old size. So the stub file is valid whichever of its sizes a power failure leaves. Returns 0 or an
+ * errno. */
 static int overwrite(int file, const char text[SQL_STUB_BYTES_MAX], size_t size)
 {
     uint8_t lines[SQL_STUB_BYTES_MAX];
@@ -312,8 +314,8 @@ static int overwrite(int file, const char text[SQL_STUB_BYTES_MAX], size_t size)
     return error == 0 && (fsync(file) != 0 || (old_size > size && ftruncate(file, (off_t)size) != 0)) ? errno : error;
 }
 
-/* 0.7.0 accepts a wide or invisible space only in a path that has an ASCII space, too. So the card names such a key by a
- * symbolic link beside it, whose name has one. The name depends on the key's path, so a link never changes. */
+/* 0.7.0 accepts a wide or invisible space only in a path that has an ASCII space, too. So the stub file names such a
+ * key by a symbolic link beside it, whose name has one. The name depends on the key's path, so a link never changes. */
 static bool make_key_link(const char *path, const char *key, char link[PATH_MAX], struct sql_why *why)
 {
     char name[KEY_LINK_BYTES];

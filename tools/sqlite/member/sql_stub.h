@@ -1,5 +1,5 @@
-/* The card is the text file at the database's name. It has the member's settings, in the syntax of cli_setting.h, and
- * its permissions are those of the database. The setting "dgraft-sqlite = 1" is the format. */
+/* The stub file is the text file at the database's name. It has the member's settings, in the syntax of cli_setting.h,
+ * and its permissions are those of the database. The setting "dgraft-sqlite = 1" is the format. */
 #ifndef SQL_STUB_H
 #define SQL_STUB_H
 
@@ -54,7 +54,7 @@ unsigned sql_stub_number(const struct sql_stub *stub, enum sql_setting setting);
 /* Returns whether `corrections` would change this setting. */
 bool sql_stub_differs(const struct sql_stub *stub, const struct sql_stub *corrections, enum sql_setting setting);
 
-/* Returns a card that borrows its values from the two. */
+/* Returns a stub file that borrows its values from the two. */
 struct sql_stub sql_stub_corrected(const struct sql_stub *stored, const struct sql_stub *corrections);
 
 unsigned sql_stub_member_count(const struct sql_stub *stub);
@@ -71,7 +71,8 @@ bool sql_stub_parse(const uint8_t *bytes, size_t size, const char *folder, struc
 bool sql_stub_read(const char *path, struct sql_stub *stub, struct sql_why *why);
 
 /* Writes and syncs it in place, so that it keeps its permissions. A new file gets `mode`, less the umask. `path` is
- * absolute. A key whose path 0.7.0 would refuse gets a symbolic link beside the card, which sql_stub_read resolves. */
+ * absolute. A key whose path 0.7.0 would refuse gets a symbolic link beside the stub file, which sql_stub_read
+ * resolves. */
 bool sql_stub_write(const char *path, unsigned mode, const struct sql_stub *stub, struct sql_why *why);
 
 void sql_stub_clear(struct sql_stub *stub);

@@ -83,7 +83,7 @@ static bool run_restore(struct conversion *job, const struct dgraft_replica_sour
     return dgraft_replica_restore(&options, source, job->why->text, sizeof job->why->text);
 }
 
-/* The source may be a backup, a card, its directory, or the replica's directory in that. */
+/* The source may be a backup, a stub file, its directory, or the replica's directory in that. */
 static struct dgraft_replica_source source_of(const struct conversion *job, char path[PATH_MAX])
 {
     struct dgraft_replica_source source = job->arguments->source;

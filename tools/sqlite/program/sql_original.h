@@ -22,7 +22,8 @@ bool sql_original_hold(struct sql_original *original, const char *path, struct s
 
 bool sql_original_copy(const struct sql_original *original, const char *to, struct sql_why *why);
 
-/* Gives it its second name, just before the card takes the first. Fails if a program has tried to open it meanwhile. */
+/* Gives it its second name, just before the stub file takes the first. Fails if a program has tried to open it
+ * meanwhile. */
 bool sql_original_keep(struct sql_original *original, struct sql_why *why);
 
 /* Fails if a program has tried to open it. That program waits, and gets this file even if it has lost its name. */

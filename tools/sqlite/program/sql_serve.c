@@ -96,7 +96,7 @@ static bool ensure_stub(const char *path, const struct sql_stub *stub, struct sq
 {
     struct stat found;
     const bool may_make =
-        sql_sibling_check_new(path, why); /* first, because another start writes the card before its data */
+        sql_sibling_check_new(path, why); /* first, because another start writes the stub file before its data */
     if (stat(path, &found) == 0 && found.st_size > 0) {
         struct sql_stub stored = {{NULL}};
         const bool valid = sql_stub_read(path, &stored, why);
@@ -255,7 +255,8 @@ static bool watch_member(struct service *service, struct dgraft_node *node, stru
     return true;
 }
 
-/* Starts the member and watches it. The caller closes the server, then the card that has its key, and the member. */
+/* Starts the member and watches it. The caller closes the server, then the stub file that has its key, and the
+ * member. */
 static bool run_member(const struct sql_start *start, struct http_node *http, struct sql_stub *stub,
                        struct sql_why *why)
 {

@@ -163,8 +163,8 @@ static int publish_new(int file, const char *draft, const char *path)
     return dgraft_draft_sync_name(file, path) ? 0 : errno;
 }
 
-/* A program may open the original just before it loses its name, and then it must get that back. The directory is locked,
- * so that no member has used the card by then. */
+/* A program may open the original just before it loses its name, and then it must get that back. The directory is
+ * locked, so that no member has used the stub file by then. */
 static bool replace_original(const struct sql_target *target, int file, const char *draft, struct sql_why *why)
 {
     char directory[PATH_MAX];
@@ -194,7 +194,7 @@ static bool replace_original(const struct sql_target *target, int file, const ch
     return done;
 }
 
-/* The permissions of a card decide who may be a guest. So one that follows another card ignores the umask. */
+/* The permissions of a stub file decide who may be a guest. So one that follows another stub file ignores the umask. */
 static bool publish_stub(const struct sql_target *target, const char *draft, struct sql_why *why)
 {
     const int file = open(draft, O_RDONLY | O_CLOEXEC);

@@ -11,7 +11,7 @@
 struct sql_target {
     const char *path;
     const char *source;            /* is not removed with what an earlier try has left */
-    struct sql_original *original; /* the file that the card replaces; NULL: the path must be free */
+    struct sql_original *original; /* the file that the stub file replaces; NULL: the path must be free */
     struct stat model;   /* its owner and mode are the result's: those who could not read the source cannot read that */
     int lock;            /* of the directory PATH.dgraft-work */
     char work[PATH_MAX]; /* that one, or one on the volume that waits for the member's data */
@@ -23,7 +23,7 @@ bool sql_target_begin(struct sql_target *target, struct sql_why *why);
 /* Empties the work directory. */
 void sql_target_clear(const struct sql_target *target);
 
-/* Publish the replica's directory in the work directory with a card, or the database file there. */
+/* Publish the replica's directory in the work directory with a stub file, or the database file there. */
 bool sql_target_publish_member(struct sql_target *target, const struct sql_stub *stub, struct sql_why *why);
 bool sql_target_publish_plain(const struct sql_target *target, struct sql_why *why);
 

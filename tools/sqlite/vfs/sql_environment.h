@@ -5,7 +5,7 @@
 #include <sqlite3.h>
 #include <stdbool.h>
 
-#define SQL_REQUIRE_VARIABLE "DGRAFT_SQLITE_REQUIRE" /* paths that must have a card, separated by colons */
+#define SQL_REQUIRE_VARIABLE "DGRAFT_SQLITE_REQUIRE" /* paths that must have a stub file, separated by colons */
 #define SQL_LOCAL_VARIABLE   "DGRAFT_SQLITE_LOCAL"   /* 1: as local=1 in every URI that does not say otherwise */
 
 /* `name` has been resolved by `vfs`. */

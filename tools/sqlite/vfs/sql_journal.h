@@ -13,7 +13,7 @@ struct sql_journal {
 
 #define SQL_JOURNAL_SUFFIX "-journal"
 
-/* `name` is that of the card, followed by the suffix. */
+/* `name` is that of the stub file, followed by the suffix. */
 int sql_journal_open(struct sql_journal *journal, const char *name);
 
 /* Methods that it shares with the database file. */

@@ -244,7 +244,7 @@ __attribute__((noinline)) static int open_replicated(const struct opening *openi
     return code;
 }
 
-/* The directory is looked at first, because a first open beside this one fills it after the card. */
+/* The directory is looked at first, because a first open beside this one fills it after the stub file. */
 static int open_database(const sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int flags, int *out_flags)
 {
     char directory[PATH_MAX];

@@ -1,4 +1,4 @@
-/* The VFS "dgraft". It opens cards as replicated files, and passes all other files to the system's VFS: ATTACH and
+/* The VFS "dgraft". It opens stub files as replicated files, and passes all other files to the system's VFS: ATTACH and
  * VACUUM INTO inherit the VFS of their connection. */
 #ifndef SQL_VFS_H
 #define SQL_VFS_H
@@ -6,7 +6,7 @@
 #include "sql_file.h"
 
 struct sql_vfs_pair {
-    sqlite3_vfs named; /* "dgraft", which also makes a card if the URI has a member's settings */
+    sqlite3_vfs named; /* "dgraft", which also makes a stub file if the URI has a member's settings */
     sqlite3_vfs quiet; /* for programs that have not asked for it: their parameters may mean something else */
 };
 

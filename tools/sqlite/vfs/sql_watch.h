@@ -18,7 +18,7 @@ struct sql_watch {
     uint64_t due_ns;       /* when the thread compares that with the newest version */
 };
 
-/* `path` is that of the card, and is retained. */
+/* `path` is that of the stub file, and is retained. */
 void sql_watch_add(struct sql_watch *watch, const char *path);
 void sql_watch_remove(struct sql_watch *watch);
 

@@ -29,7 +29,7 @@
 #define HANG_UP_PAUSE_NS NS_PER_MS
 
 /* In looks, as in dgraft_nng_peer_tend. Connecting takes a few round trips, and perhaps a packet is repeated. An answer
- * may take longer if a large message is in flight over a slow network, so the patience doubles each time. */
+ * may take longer if a large message is in flight over a slow network, so the wait doubles each time. */
 #define DIAL_LOOKS           5u
 #define MAX_WAIT_LIMIT_LOOKS 80u
 
