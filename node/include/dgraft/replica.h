@@ -104,7 +104,8 @@ struct dgraft_replica_options {
      *
      * The result must depend on the state and the command alone, or the members' states will differ: do not use the
      * clock, random numbers, files or the network. Put such values into the command; for the time, use
-     * dgraft_replica_get_context. This function cannot refuse a command, but its result can say that nothing was changed.
+     * dgraft_replica_get_context. This function cannot refuse a command, but its result can say that nothing was
+     * changed.
      *
      * After a restart it is called again for every command since the last snapshot, or since the `bookmark` (the
      * last-applied position: see replica_disk.h). Some of these calls come before dgraft_replica_open returns. */
@@ -185,9 +186,9 @@ struct dgraft_replica_options {
     bool (*is_empty)(void *state);
     void (*roll_back)(void *state);
 
-    /* Lets processes that are not members submit commands (caller.h). Returns NULL to allow a command, or a sentence that
-     * tells the caller why it is refused; up to 400 bytes of that are copied. A refused command never reaches the log.
-     * Refuse whatever could crash `apply`: it would crash every member, and again at each start.
+    /* Lets processes that are not members submit commands (caller.h). Returns NULL to allow a command, or a sentence
+     * that tells the caller why it is refused; up to 400 bytes of that are copied. A refused command never reaches the
+     * log. Refuse whatever could crash `apply`: it would crash every member, and again at each start.
      *
      * The verdict must depend only on the command and on `version`, the cluster's command version. It must not depend
      * on the state or on the release of your program. The function is called on the leader, perhaps more than once for

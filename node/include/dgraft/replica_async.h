@@ -47,9 +47,9 @@ struct dgraft_replica_call {
     /* For the _with functions. If this is set, `timeout_ms` counts from this member's last progress, so the call waits
      * for as long as the member is catching up. The member makes progress while it transfers, commits or applies a
      * backlog or a saved state. A single step of that, such as a sync, counts as progress for up to a minute. The
-     * call also waits while a voter's full log waits for a snapshot that advances. The member makes no progress while it
-     * cannot store its state, while it sends or receives commands that are refused again and again, or while it merely
-     * keeps up with other members' commands.
+     * call also waits while a voter's full log waits for a snapshot that advances. The member makes no progress while
+     * it cannot store its state, while it sends or receives commands that are refused again and again, or while it
+     * merely keeps up with other members' commands.
      *
      * The function is called on the thread that made the call, about ten times a second, and must not call the replica.
      * It may set *progress to a number that changes while a long `apply` or load advances. If it returns false, the

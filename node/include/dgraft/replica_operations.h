@@ -82,8 +82,8 @@ struct dgraft_replica_status {
      * MiB, so submit only essential commands. */
     bool majority_lacks_room;
     bool lacks_room; /* this member lacks disk space for its log, its state, or a snapshot that it needs */
-    /* The term in which `leader` leads; without a leader, this member's newest. A term has one leader at most, and a later
-     * leader has a higher one, except that a restored cluster may use terms again. */
+    /* The term in which `leader` leads; without a leader, this member's newest. A term has one leader at most, and a
+     * later leader has a higher one, except that a restored cluster may use terms again. */
     uint64_t term;
 };
 

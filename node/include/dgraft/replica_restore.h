@@ -17,9 +17,9 @@ struct dgraft_replica_source {
     const char *path; /* a backup, or the directory of a member */
     /* Accepts files that may lack commands that were done, as the directory of one of several members may. */
     bool accept_loss;
-    /* To go back to before a mistake: the index of the last command to keep, or its latest log time in nanoseconds since
-     * 1970; 0: no limit. If the files do not reach that far, `why` says how far they do. Members that were restored to
-     * different entries refuse each other. */
+    /* To go back to before a mistake: the index of the last command to keep, or its latest log time in nanoseconds
+     * since 1970; 0: no limit. If the files do not reach that far, `why` says how far they do. Members that were
+     * restored to different entries refuse each other. */
     uint64_t last_index;
     uint64_t last_time_ns;
     const char *backup; /* an older backup, which the log in `path` continues; NULL: none */
@@ -30,9 +30,9 @@ struct dgraft_replica_source {
     bool continue_log;
     /* Instead of files: the cluster begins with `options->state` as it is, for data that was never replicated or whose
      * directory is lost. Several members need `digest`, by which those with different states refuse each other; it
-     * must be computed from the data. Only a single member can continue the log, from its `bookmark`. That is removed once
-     * the directory is made. The first start leaves a stored state alone if `save` gives the same bytes again, in the
-     * program's `version`. Otherwise it backs the state up, and loads what was saved. */
+     * must be computed from the data. Only a single member can continue the log, from its `bookmark`. That is removed
+     * once the directory is made. The first start leaves a stored state alone if `save` gives the same bytes again, in
+     * the program's `version`. Otherwise it backs the state up, and loads what was saved. */
     bool from_state;
     bool state_only; /* fills `options->state`, and makes no directory: for an export */
     /* Accepts a saved state that its member knew to have diverged: see `digest`. `accept_loss` does not. */
@@ -46,13 +46,14 @@ struct dgraft_replica_source {
  * one's state. Do this for every member in `options->members`, from the same source, then open them as usual.
  *
  * It checks the directory and reads the files once before it touches the state. Then it calls `load`, `digest`, `apply`
- * and `save` on this thread, and refuses a state that differs from the saved one. `options->state` must be as before the
- * first command, so a `bookmark` is refused. So is data that `is_empty` reports. Without that function, a saved state
- * replaces any data, with no backup, and a log is refused only if the same restore has already applied it.
+ * and `save` on this thread, and refuses a state that differs from the saved one. `options->state` must be as before
+ * the first command, so a `bookmark` is refused. So is data that `is_empty` reports. Without that function, a saved
+ * state replaces any data, with no backup, and a log is refused only if the same restore has already applied it.
  *
- * The state holds the restored one afterwards, or a part of it after a failure. `commit` gives such a part a bookmark of
- * its own: pass it to the next try. That replaces the part with `load`, or with `clear` if you have `is_empty`, or else
- * refuses it. A `load` that is not atomic leaves no bookmark: if you have `is_empty`, empty the state after a kill.
+ * The state holds the restored one afterwards, or a part of it after a failure. `commit` gives such a part a bookmark
+ * of its own: pass it to the next try. That replaces the part with `load`, or with `clear` if you have `is_empty`, or
+ * else refuses it. A `load` that is not atomic leaves no bookmark: if you have `is_empty`, empty the state after a
+ * kill.
  *
  * Returns false on failure, and writes a sentence to `why`, as dgraft_replica_open does. */
 bool dgraft_replica_restore(const struct dgraft_replica_options *options, const struct dgraft_replica_source *source,

@@ -33,13 +33,14 @@ struct dgraft_replica_check_options {
     const struct dgraft_replica_command *commands; /* commands[0] has index 1 */
     size_t count;
     /* A backup, or the directory of a member, which may be running. Its saved state and the commands after that are
-     * read into memory; no file is changed. The loaded state must have the digest that was saved with it, which exposes a
-     * digest that has a new random seed at each start. */
+     * read into memory; no file is changed. The loaded state must have the digest that was saved with it, which exposes
+     * a digest that has a new random seed at each start. */
     const char *path;
     uint64_t seed; /* chooses where the state is saved and loaded */
 
-    /* The program before an upgrade, whose `state` may be the same. It applies the commands up to its `version` and must
-     * agree on them, and each program loads what the other has saved meanwhile. NULL: versions are not compared. */
+    /* The program before an upgrade, whose `state` may be the same. It applies the commands up to its `version` and
+     * must agree on them, and each program loads what the other has saved meanwhile. NULL: versions are not
+     * compared. */
     const struct dgraft_replica_options *older;
 
     unsigned pause_ms;   /* between the first two runs; 0: 2. Set 1,000 to find a clock of whole seconds, like time() */
@@ -47,8 +48,8 @@ struct dgraft_replica_check_options {
 
     void *argument; /* what `apply` finds in its context, for every command, in the runs with `caller_waits` */
 
-    /* Set these for what is the same on all members, so that the state may depend on it. The check then does not vary it.
-     * Nearly all floating-point arithmetic depends on the rounding mode. */
+    /* Set these for what is the same on all members, so that the state may depend on it. The check then does not vary
+     * it. Nearly all floating-point arithmetic depends on the rounding mode. */
     bool same_time_zone;
     bool same_locale;
     bool same_rounding;
