@@ -31,7 +31,7 @@ struct dgraft_driver; /* opaque */
 
 /* The state machine's answer to a command. It is stored with the session, and a retry gets the same one. */
 struct dgraft_remembered {
-    uint32_t size; /* 0 to DGRAFT_SESSION_ANSWER_BYTES_MAX; 0 when `apply` is called */
+    uint32_t size; /* `apply` finds 0, and sets the answer's size: at most DGRAFT_SESSION_ANSWER_BYTES_MAX */
     uint8_t bytes[DGRAFT_SESSION_ANSWER_BYTES_MAX] __attribute__((aligned)); /* aligned for any type */
 };
 

@@ -24,7 +24,7 @@ struct dgraft_node; /* opaque */
 /* The transport between members. Clients use UDP, or TCP with "udp+tcp://". */
 enum dgraft_carrier {
     DGRAFT_CARRIER_UDP = 0,
-    DGRAFT_CARRIER_BUS = 1,   /* BUS of nanomsg-next-generation, over tcp or ipc; the same on all nodes */
+    DGRAFT_CARRIER_BUS = 1,   /* BUS of nanomsg-next-generation, over tcp or ipc; all nodes must use it */
     DGRAFT_CARRIER_SURVEY = 2 /* like BUS, but votes are sent as surveys; see dgraft_survey_open */
 };
 

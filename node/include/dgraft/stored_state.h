@@ -57,13 +57,16 @@ struct dgraft_stored_state {
     struct dgraft_position applied;        /* the last entry that the state includes */
     uint64_t log_time_ns;                  /* the log time of entry `applied`; 0: that entry has none */
     bool at_limit;                         /* loading stopped at a limit, not at the end of the readable log */
-    bool committed;                  /* the files show that every entry on which the result depends is committed */
-    uint32_t version;                /* the cluster's command version after entry `applied`; at least 1 */
-    uint64_t saved_digest;           /* the digest that was saved with the snapshot at `base` */
-    uint32_t saved_version;          /* the command version of `saved_digest`; 0: no digest was saved */
-    struct dgraft_log_point dropped; /* the first entry beyond the limits, if the log has it */
-    struct dgraft_log_point end;     /* the highest index, term and time in the files, regardless of the limits */
-    dgraft_index base;               /* the last index of the snapshot with which loading began; 0: none */
+    bool committed;         /* the files show that every entry on which the result depends is committed */
+    uint32_t version;       /* the cluster's command version after entry `applied`; at least 1 */
+    uint64_t saved_digest;  /* the digest that was saved with the snapshot at `base` */
+    uint32_t saved_version; /* the command version of `saved_digest`; 0: no digest was saved */
+    /* The first entry that was not loaded because of `last_index` or `last_time_ns`. Its index is 0 if the log has no
+     * such entry. */
+    struct dgraft_log_point dropped;
+    /* The highest index, term and log time in the files, whether or not that entry was loaded. */
+    struct dgraft_log_point end;
+    dgraft_index base; /* the last index of the snapshot with which loading began; 0: none */
     /* Why the snapshot at `base` may hold a diverged state. Its code is OK if the snapshot is not suspect. */
     struct dgraft_why suspect;
 };

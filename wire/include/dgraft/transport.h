@@ -174,7 +174,8 @@ struct dgraft_transport_ops {
      * peers. With id 0 it only clears them. NULL if `port_probe` is NULL. */
     enum dgraft_port_report (*port_report)(struct dgraft_transport *transport, dgraft_node_id id);
     /* Sends a peer's datagrams to a substitute address, given as for `peer_add`. The host name of the peer's own
-     * address is still looked up, for `unresolved` in the statistics. NULL: use `peer_add`. */
+     * address is still looked up, for `unresolved` in the statistics. This function may be NULL: the driver then calls
+     * `peer_add`. */
     enum dgraft_status (*peer_divert)(struct dgraft_transport *transport, dgraft_node_id id, const char *text);
     /* Returns the round trip time to a peer; 0: unknown. May be NULL. */
     dgraft_time_ns (*peer_trip_ns)(const struct dgraft_transport *transport, dgraft_node_id id);
