@@ -311,13 +311,13 @@ static void conclude_snapshot_wait(struct dgraft_driver_status *status, enum dgr
 {
     if (status->snapshot_hindrance != NULL) {
         conclude(status, health,
-                 "this member's log has taken no entries for %llu s, because it is full until a snapshot frees disk "
-                 "space, and %s",
+                 "this member's log has taken no entries for %llu s, because a snapshot must first shorten a full log, "
+                 "and %s",
                  (unsigned long long)(status->snapshot_wait_ns / NS_PER_S), status->snapshot_hindrance);
         return;
     }
     conclude(status, health,
-             "this member's log has taken no entries for %llu s, because it is full until a snapshot frees disk space: "
+             "this member's log has taken no entries for %llu s, because a snapshot must first shorten a full log: "
              "wait for that, and give the members larger volumes",
              (unsigned long long)(status->snapshot_wait_ns / NS_PER_S));
 }

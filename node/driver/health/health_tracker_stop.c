@@ -93,8 +93,8 @@ static bool restart_helps(enum stop_cause cause, enum dgraft_status code)
 static void log_stop(struct base *base, const struct dgraft_why *why, enum trouble trouble)
 {
     const bool has_remedy = why->remedy != NULL;
-    dgraft_base_log(base, DGRAFT_LOG_ERROR, "this node stops taking part, and acknowledges nothing more: %s%s%s%s",
-                    why->text, has_remedy ? "" : "; ", has_remedy ? "" : dgraft_remedy_for(trouble, CLUSTER_UNKNOWN),
+    dgraft_base_log(base, DGRAFT_LOG_ERROR, "this node halts, and acknowledges nothing more: %s%s%s%s", why->text,
+                    has_remedy ? "" : "; ", has_remedy ? "" : dgraft_remedy_for(trouble, CLUSTER_UNKNOWN),
                     trouble == TROUBLE_DISK_FULL ? "; it then resumes by itself" : "");
 }
 

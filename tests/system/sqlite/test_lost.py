@@ -414,7 +414,7 @@ class Ahead(Case):
         self.let_the_others_lose_the_last_commit()
         block_the_name_for_lost_data()
         serve = self.spawn(TOOL, "serve", "m3", log=Path("serve.log"))
-        until("its stop", lambda: "stops taking part" in serve.log())
+        until("its stop", lambda: "this node halts" in serve.log())
         self.assertIn("Not a directory", serve.log())
         serve.crash()
         Path("m3.dgraft/data.lost.1").unlink()

@@ -180,7 +180,7 @@ class Serve(Case):
         serve = self.serve("--http", address(1))
         until("the start", lambda: "is ready" in serve.log())
         run("rm", "-r", "m1.dgraft/raft")
-        until("the stop", lambda: "stops taking part" in serve.log())
+        until("the stop", lambda: "this node halts" in serve.log())
         time.sleep(1.5)
         self.assertEqual([http_get(address(1), path)[0] for path in ("live", "health")], [200, 503])
 

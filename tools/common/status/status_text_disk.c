@@ -27,7 +27,7 @@ void describe_snapshot_wait(struct line *line, const struct status_judgement *ju
     char message[DGRAFT_WHY_BYTES];
     line_add(line, "; node %" PRIu64 " takes no new entries", cause->node);
     line_add_since(line, cause->since_ms);
-    line_add(line, ", because its log is full until a snapshot frees disk space");
+    line_add(line, ", until a snapshot has shortened a full log");
 
     if (cause->message != NULL) {
         line_add(line_begin_advice(line), ": %s",

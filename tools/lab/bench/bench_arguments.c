@@ -68,7 +68,7 @@ static const struct argp_option options[] = {
      "Measure each point R times and show medians (1 to 99; 5). With --sustained: divide the time into R rounds (9)",
      0},
     {"seconds", OPTION_SECONDS, "SECONDS", 0, "Length of one measurement (100ms to 1d; 2s)", 0},
-    {"outstanding", OPTION_OUTSTANDING, "LIST", 0, "Commands under way at once (1,16,64,256,1024)", 0},
+    {"outstanding", OPTION_OUTSTANDING, "LIST", 0, "Commands in flight at once (1,16,64,256,1024)", 0},
     {"bytes", OPTION_BYTES, "LIST", 0,
      "Sizes of a command in bytes (128,1k,4k; without --spread also 128,1k with a spread of 50. "
      "With --sustained or --storage: 128,1k)",

@@ -130,7 +130,7 @@ static bool take_reopen(struct exchange *exchange)
     for (uint32_t i = 0; i < host->write_count; i++) {
         if (host->writes[i].repairs != 0) {
             return explore_nodes_fail(exchange->nodes,
-                                      "I-MEND: the storage is to be opened again while a MEND is under way");
+                                      "I-MEND: the storage is to be opened again while a MEND is in progress");
         }
     }
     return true;

@@ -151,7 +151,7 @@ static void take_status(struct source *source)
     }
 
     if (source->status.stopped && source->failures == 0) {
-        (void)snprintf(source->why, sizeof source->why, "it has stopped taking part in the cluster");
+        (void)snprintf(source->why, sizeof source->why, "it has halted");
     }
     json_decref(json);
 }

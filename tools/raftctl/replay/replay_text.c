@@ -140,7 +140,7 @@ void replay_text_state(struct replay_view *view, const struct dgraft_flight_summ
     (void)fprintf(stream,
                   "  node %u: %s%s, term %" PRIu64 " (durable %" PRIu64 "), vote %u, leader %u, %" PRIu64
                   " elections, round %" PRIu64 "\n",
-                  state->self, dgraft_role_name(state->role), state->poisoned ? " (halted)" : "", state->term,
+                  state->self, dgraft_role_name(state->role), state->poisoned ? " (poisoned)" : "", state->term,
                   state->durable_term, state->vote, state->leader, state->elections, state->round);
     if (state->transfer_target != 0) {
         (void)fprintf(stream, "  leadership is being handed to node %u\n", state->transfer_target);

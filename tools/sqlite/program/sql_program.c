@@ -50,7 +50,8 @@ static const struct argp_option source_options[] = {
     {"to", OPTION_TO, "POINT", 0, "Go back to the entry with this index, or to this time: " CLI_WHEN_FORMS, 0},
     {"backup", OPTION_BACKUP, "FILE", 0, "An older backup to begin with, if SOURCE does not reach back far enough", 0},
     {"accept-loss", OPTION_LOSS, NULL, 0, "Use a member's files although other members may have later commits", 0},
-    {"accept-suspect", OPTION_SUSPECT, NULL, 0, "Use files although their member had found its data to be wrong", 0},
+    {"accept-suspect", OPTION_SUSPECT, NULL, 0, "Use files although their member had found that its data had diverged",
+     0},
     {0}};
 
 static const struct argp_option serve_options[] = {

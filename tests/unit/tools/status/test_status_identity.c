@@ -129,7 +129,7 @@ Test(status_verdict, names_nodes_that_run_at_each_others_addresses)
     row("h:3", NODE(3, "candidate", 5, 0));
     expect(
         false,
-        "no leader: 3 of 3 reachable; too few voters can vote to elect a leader; node 1 runs at h:2, which is the "
+        "no leader: 3 of 3 reachable; too few voters are able to vote; node 1 runs at h:2, which is the "
         "address "
         "of node 2: stop both, then start node 1 at its own, h:1; node 2 runs at h:1, which is the address of node 1: "
         "stop both, then start node 2 at its own, h:2");

@@ -145,12 +145,11 @@ Test(status_verdict, names_disks_of_another_cluster)
     row("h:1", SAYS(1, 0, "\"strangers\":[]"));
     row("h:2", SAYS(2, 0, "\"remembered_by\":1"));
     row("h:3", SAYS(3, 0, "\"poisoned\":\"why\""));
-    expect(
-        false,
-        "no leader: 3 of 3 reachable; too few voters can vote to elect a leader; the disk of node 2 is new, and does "
-        "not vote, because node 1 remembers another one. For node 2: bring back its old disk. If that is lost for "
-        "good, `raftctl verify` on the directories that are left names the one for `raftctl restore`; node 3 has "
-        "halted: why");
+    expect(false,
+           "no leader: 3 of 3 reachable; too few voters are able to vote; the disk of node 2 is new, and does "
+           "not vote, because node 1 remembers another one. For node 2: bring back its old disk. If that is lost for "
+           "good, `raftctl verify` on the directories that are left names the one for `raftctl restore`; node 3 has "
+           "halted: why");
 }
 
 Test(status_verdict, names_what_a_disk_lacks)

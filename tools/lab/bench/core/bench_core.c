@@ -480,7 +480,7 @@ static const char *run(struct bench_cores *cores, struct bench_core_result *resu
     }
 
     if (cores->lost > 0) {
-        return "a message was refused or found no room";
+        return "a message was refused or found no buffer";
     }
     if (after.commit - before.commit != batches * batch) {
         return "not everything that was proposed is committed";

@@ -80,7 +80,7 @@ static void text_missed_rate(const struct bench_replica *bench, double per_s)
 static void text_loads(const struct bench_replica *bench)
 {
     const double node_per_s = sum_up_load(bench, 0).per_s;
-    (void)printf("%u calls under way; medians of %u rounds of %.2f s\n", bench->point.outstanding, bench->rounds,
+    (void)printf("%u calls in flight; medians of %u rounds of %.2f s\n", bench->point.outstanding, bench->rounds,
                  (double)bench->settings.measure_ns / 1e9);
     (void)puts("load                calls/s    p50 us    p99 us processors   of node");
     for (int i = 0; i < BENCH_LOADS; i++) {

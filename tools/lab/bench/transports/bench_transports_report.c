@@ -26,7 +26,7 @@ static double median(const struct bench_transport_row *row, enum bench_layer lay
 
 void bench_transport_report_text(const struct bench_transport_row *rows, uint32_t count, uint32_t rounds)
 {
-    (void)printf("%-9s %-10s %9s %7s %6s %11s %11s %11s %14s %11s %16s\n", "transport", "messages", "under way",
+    (void)printf("%-9s %-10s %9s %7s %6s %11s %11s %11s %14s %11s %16s\n", "transport", "messages", "in flight",
                  "bytes", "spread", "bare/s", "transport/s", "sealed/s", "transport/bare", "sealed/bare",
                  "sealed/transport");
     for (uint32_t i = 0; i < count; i++) {

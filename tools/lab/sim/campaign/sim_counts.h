@@ -34,8 +34,8 @@
     X(APPEND_TO_MANY, "appends to several followers at once")                                                          \
     X(TRUNCATION, "suffixes overwritten after a conflict")                                                             \
     X(REWRITE, "entries written again by recovery")                                                                    \
-    X(UNSYNCED_LOST, "batches under way that a crash took")                                                            \
-    X(UNSYNCED_KEPT, "batches under way that survived a crash")                                                        \
+    X(UNSYNCED_LOST, "batches in progress that a crash took")                                                          \
+    X(UNSYNCED_KEPT, "batches in progress that survived a crash")                                                      \
     X(FRAGMENT, "fragments")                                                                                           \
     X(COMMIT, "entries committed")                                                                                     \
     X(COMMIT_AHEAD, "commits ahead of the node's own disk")                                                            \
@@ -155,7 +155,7 @@
     X(CALLS_GIVEN_UP, "of those, retries that were given up")                                                          \
     X(CALLS_OPERATED, "of those, operations that were done")                                                           \
     X(CALLS_LEARNERS, "of those, learners added and votes changed")                                                    \
-    X(CALLS_CLOSED, "replicas closed with calls under way")                                                            \
+    X(CALLS_CLOSED, "replicas closed with calls in flight")                                                            \
     X(CALLS_FLOODED, "local reads while all places were taken")                                                        \
     X(CALLS_STEADY, "steady loads of a member that fitted again after a fault")                                        \
     X(CALLS_BACKLOG, "backlogs with reads behind them")                                                                \
@@ -180,13 +180,13 @@
     X(ACT_FORWARD, "frames with forwarded commands")                                                                   \
     X(ACT_STORED, "commands that were done with a stored state")                                                       \
     X(STORED_RETRY_DONE, "retries among those")                                                                        \
-    X(STORED_FULL_IN_APPLY, "batches that found no room in `apply`")                                                   \
-    X(STORED_FULL_IN_COMMIT, "batches that found no room in `commit`")                                                 \
-    X(STORED_FULL_IN_LOAD, "states that found no room in `load` or `clear`")                                           \
+    X(STORED_FULL_IN_APPLY, "batches that found no disk space in `apply`")                                             \
+    X(STORED_FULL_IN_COMMIT, "batches that found no disk space in `commit`")                                           \
+    X(STORED_FULL_IN_LOAD, "states that found no disk space in `load` or `clear`")                                     \
     X(STORED_LOG_FULL, "logs that ran full beside a stored state")                                                     \
-    X(STORED_MAJORITY_SHORT, "turns in which a member knew that the majority lacks room")                              \
-    X(STORED_READ_WITHOUT_ROOM, "reads of a state without room")                                                       \
-    X(STORED_PAUSED, "members without room that stopped storing")                                                      \
+    X(STORED_MAJORITY_SHORT, "turns in which a member knew that the majority lacks disk space")                        \
+    X(STORED_READ_WITHOUT_ROOM, "reads of a state without disk space")                                                 \
+    X(STORED_PAUSED, "members without disk space that stopped storing")                                                \
     X(STORED_SAVE_FAILED, "saves of a stored state that failed")                                                       \
     X(STORED_SAVE_PUT_OFF, "saves that were put off")                                                                  \
     X(STORED_AHEAD, "starts with a stored state that is ahead of its bookmark")                                        \
@@ -199,7 +199,7 @@
     X(STORED_LOG_DAMAGED, "logs that were damaged before a rebuild")                                                   \
     X(STORED_SNAPSHOT_DAMAGED, "snapshots that were damaged before they were set aside")                               \
     X(STORED_MARK_UNWRITTEN, "marks of a loss that could not be written")                                              \
-    X(STORED_RENAME_FAILED, "renames that found no room")                                                              \
+    X(STORED_RENAME_FAILED, "renames that found no disk space")                                                        \
     X(STORED_MARK_DAMAGED, "marks that were damaged")                                                                  \
     X(STORED_WRONG_LOAD, "stored states that were loaded wrongly")                                                     \
     X(STORED_WRONG_APPLY, "stored states that a command made wrong")                                                   \
@@ -238,14 +238,14 @@
     X(CALLERS_LOSS, "calls that lost one datagram in a calm cluster")                                                  \
     X(CALLERS_WAITED, "queries that were postponed and then answered")                                                 \
     X(CALLERS_POLLED, "queries of old callers that polled until the answer")                                           \
-    X(CALLERS_OVERLOAD, "overloads of questions")                                                                      \
+    X(CALLERS_OVERLOAD, "overloads of queries")                                                                        \
     X(CALLERS_STEADY, "steady loads of a caller that fitted again after a fault")                                      \
     X(CALLERS_EVICTED_IDLE, "commands of idle callers that had been evicted")                                          \
     X(CALLERS_EVICTED_COPY, "duplicates of applied commands that met an eviction")                                     \
     X(CALLERS_CROWD, "commands whose session a crowd had ended")                                                       \
     X(CALLERS_GIVEN_UP, "retries of callers that were given up")                                                       \
     X(ACT_SPACE, "clusters with a stored state that wrote again after other files were removed")                       \
-    X(SPACE_REFUSED, "clusters that refused commits to keep room for a snapshot")                                      \
+    X(SPACE_REFUSED, "clusters that refused commits to keep disk space for a snapshot")                                \
     X(SPACE_WAITED, "commits that waited for a slow snapshot beyond their timeout")                                    \
     X(SPACE_TIMED_OUT, "commits that timed out behind a hanging snapshot")                                             \
     X(SPACE_OUTGROWN, "stored states that outgrew their volumes")                                                      \

@@ -212,7 +212,7 @@ static void check_room(struct sim_stored_member *member)
     }
     if (status->majority_lacks_room && world->now_ns > world->short_ns + NOTICE_NS &&
         world->now_ns > world->noticed_ns + NOTICE_NS) {
-        sim_stored_fail(member, "I-ROOM", "says that the majority lacks room");
+        sim_stored_fail(member, "I-ROOM", "says that the majority lacks disk space");
     }
 }
 
@@ -223,7 +223,7 @@ static void check_status(struct sim_stored_member *member)
         sim_stored_fail(member, "I-BATCH", "leaves a batch open");
     }
     if (status->poisoned && !status->waits_for_room && !member->world->may_refuse) {
-        sim_stored_fail(member, "L-ROOM", "stops taking part: %s", status->poisoned_why.text);
+        sim_stored_fail(member, "L-ROOM", "halts: %s", status->poisoned_why.text);
     }
 
     check_room(member);

@@ -510,7 +510,7 @@ static void crash_poisoned(struct sim_node *node, const struct dgraft_driver_sta
     sim_trace_line(&run->trace, node->id, "poisoned: %s", status->poisoned_why.text);
     const bool has_no_cause = node->disk->full_seen == 0 || (node->disk->refused_opens > 0 && !status->waits_for_room);
     if (node->disk->sync_failures_seen == 0 && has_no_cause) {
-        sim_check_fail(node->check, "node %u stops taking part, and its disk did nothing wrong: %s", node->id,
+        sim_check_fail(node->check, "node %u halts, and its disk did nothing wrong: %s", node->id,
                        status->poisoned_why.text);
         return;
     }
