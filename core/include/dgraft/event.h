@@ -147,7 +147,7 @@ struct dgraft_event_change {
 
 /* TRANSFER: asks the leader to hand over to another voter [§3.10]. It refuses proposals meanwhile. The answer is one
  * OUTCOME of DGRAFT_OUTCOME_OF_TRANSFER:
- *   - DONE when the target leads; at once if the target is the leader itself.
+ *   - DONE when the target leads; at once if the target is the leader itself. With target 0, when any other node leads.
  *   - NOT_LEADER at once if this node is not the leader, or later if another node than the target is elected.
  *   - DISK if this node has halted, or halts during the transfer.
  *   - TRANSFERRING at once if another transfer is in progress.

@@ -461,8 +461,9 @@ void dgraft_driver_spare(struct dgraft_driver *driver);
 /* Returns whether dgraft_driver_spare should be called, because the log has begun a new segment. Any thread. */
 bool dgraft_driver_wants_spare(const struct dgraft_driver *driver);
 
-/* Returns whether the last dgraft_driver_spare, or a write, found the disk full. Call dgraft_driver_spare again every
- * second to find out when there is disk space. Any thread. */
+/* Returns whether the disk lacks the space for the next segment, or a write has failed for lack of disk space, file
+ * descriptors or memory, as dgraft_storage_lacks_room does. Call dgraft_driver_spare again every second to find out
+ * when that has ended. Any thread. */
 bool dgraft_driver_lacks_room(const struct dgraft_driver *driver);
 
 /* Does one step towards storage.spares prepared segments, as dgraft_storage_fill does. Call it while the node is idle.
