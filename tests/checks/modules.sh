@@ -1,5 +1,5 @@
 #!/bin/bash
-# modules.sh BUILD [--include FOLDER | --file FOLDER FILE | --object FOLDER FILE | --source FILE | --socket FILE]: the
+# modules.sh BUILD [--include FOLDER | --file FOLDER FILE | --object FOLDER FILE | --source FILE | --client FILE]: the
 # folders of node/ keep their order.
 #   - A folder finds and includes only the headers of those below it. Above the driver, only driver/private is seen of it.
 #   - No object uses a symbol of a higher folder, so their calls form no cycle. Only the driver's top steps the core.
