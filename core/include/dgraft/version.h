@@ -11,9 +11,9 @@
 /* The version as one number, for comparisons: 1002003 is version 1.2.3. */
 #define DGRAFT_VERSION_NUMBER (DGRAFT_VERSION_MAJOR * 1000000 + DGRAFT_VERSION_MINOR * 1000 + DGRAFT_VERSION_PATCH)
 
-/* A checksum of the sizes and fields of the public structs, except those of replica.h and test_cluster.h. It is part of
- * the linker's name for each function that link_names.h lists. `tests/checks/layout.sh --write` updates it when a
- * struct has changed. */
+/* A checksum of the sizes and fields of the public structs of the core and the lower layers. It is part of the linker's
+ * name for each function that link_names.h lists. `tests/checks/layout.sh --write` updates it when a struct has
+ * changed. */
 #define DGRAFT_LAYOUT 2937918510
 
 #endif
