@@ -64,7 +64,7 @@ struct dgraft_stored_state {
     /* The first entry that was not loaded because of `last_index` or `last_time_ns`. Its index is 0 if the log has no
      * such entry. */
     struct dgraft_log_point dropped;
-    /* The highest index, term and log time in the files, whether or not that entry was loaded. */
+    /* The highest index, term and log time in the files, regardless of `last_index` and `last_time_ns`. */
     struct dgraft_log_point end;
     dgraft_index base; /* the last index of the snapshot with which loading began; 0: none */
     /* Why the snapshot at `base` may hold a diverged state. Its code is OK if the snapshot is not suspect. */

@@ -125,7 +125,7 @@ static void a_wrong_load_loses_nothing(void)
     stock.load_forgets = true;
     replica = open_and_add("stock");
     CHECK(dgraft_replica_save(replica, &result, PATIENCE_MS) == DGRAFT_REPLICA_NOT_DONE &&
-              strstr(result.why, "wrong") != NULL,
+              strstr(result.why, "diverged") != NULL,
           "%s", result.why);
     CHECK(dgraft_replica_backup(replica, "backup", &result, PATIENCE_MS) == DGRAFT_REPLICA_NOT_DONE &&
               strstr(result.why, "healthy member") != NULL,

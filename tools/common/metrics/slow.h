@@ -24,7 +24,7 @@ struct slow_member {
     bool is_healthy;
     bool has_calls;          /* commands or reads of its own program, ended or under way */
     bool is_stuck;           /* in a callback, which its metrics count only when that returns */
-    bool waits_for_snapshot; /* its log was full at either reading */
+    bool waits_for_snapshot; /* its log, or too many others, were full at either reading */
     double sync_s;
     double round_trip_s; /* between the leader and this member */
     double quickest_s;   /* the quickest of those round trips took at most this long */

@@ -102,7 +102,9 @@ static void add_stage(struct line *line, const struct slow_figures *figures, con
         line_add(line, "nothing stands out, and entries take less than 10 ms");
         break;
     case SLOW_STAGE_SNAPSHOT:
-        line_add(line, "the snapshot of node %u, for which its full log waits; a larger volume avoids that",
+        line_add(line,
+                 "the snapshot that node %u waits for, to shorten a full log there or on other members; larger volumes "
+                 "avoid that",
                  verdict->member);
         break;
     case SLOW_STAGE_CALLBACK:

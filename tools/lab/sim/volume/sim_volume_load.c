@@ -57,8 +57,8 @@ static void check_member(struct sim_volume_trial *trial, struct sim_node *node)
     }
     if ((node->disk->full_seen > 0 || status.waits_for_room) && !dgraft_node_set_has(trial->crowded, node->id)) {
         sim_volume_trace_files(node);
-        (void)sim_check_fail(&run->check, "I-VOLUME: node %u lacks room, with %llu of %llu bytes in use", node->id,
-                             (unsigned long long)dgraft_sim_disk_taken_bytes(node->disk),
+        (void)sim_check_fail(&run->check, "I-VOLUME: node %u lacks disk space, with %llu of %llu bytes in use",
+                             node->id, (unsigned long long)dgraft_sim_disk_taken_bytes(node->disk),
                              (unsigned long long)node->disk->volume_bytes);
     }
 }
