@@ -130,4 +130,4 @@ def write_header(manual: Manual, header: Path) -> None:
         [block for part in parts for block in (f".SS {part.name}", *paragraphs(introduction_of(part)))],
         "FUNCTIONS": [item(", ".join(f"{bold(name)}(3)" for name in group.functions), prose(summary_of(group.comment)))
                       for group in groups],
-        "CONSTANTS": [definition(entry) for entry in entries if entry.codes[0].startswith("#define")]})
+        "CONSTANTS": [definition(entry) for entry in entries if entry.codes[0].startswith(("#define", "extern "))]})
