@@ -39,7 +39,7 @@ class GettingIn(Case):
             ":memory:", "CREATE TABLE t(x)", env=PRELOADED)
         self.assertEqual(self.worker().open().sql("SELECT x FROM t"), [])
 
-    def test_the_loaded_extension_takes_cards_and_nothing_else(self):
+    def test_the_loaded_extension_takes_stubs_and_nothing_else(self):
         self.alone().sql("INSERT INTO t VALUES (1)")
         worker = self.worker()
         self.assertEqual(worker("sqlite3.connect('m1').execute('SELECT x FROM t').fetchall()"), [(1,)])
@@ -60,7 +60,7 @@ class GettingIn(Case):
             worker.sql("ATTACH 'new' AS new", "CREATE TABLE IF NOT EXISTS new.u(x)")
             self.assertEqual(worker.sql("SELECT x FROM t"), [1])
 
-    def test_a_required_path_needs_a_card(self):
+    def test_a_required_path_needs_a_stub(self):
         Path("link").symlink_to(".")
         run("sqlite3", "plain", "CREATE TABLE t(x)")
         self.alone()

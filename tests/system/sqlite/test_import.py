@@ -230,7 +230,7 @@ class Import(Case):
             self.worker()("connect('m2')")
         self.worker().open("m2", id=1).sql("CREATE TABLE t(x)")
 
-    def test_a_card_that_cannot_be_made_leaves_the_plain_file(self):
+    def test_a_stub_that_cannot_be_made_leaves_the_plain_file(self):
         self.leave_wal()
         run(TOOL, "import", "m1", "--id", 4, "--members", MEMBERS, code=1)
         self.assertEqual((names(), plain_count("m1")), (["m1"], 50))

@@ -96,7 +96,7 @@ class Pager(Case):
             self.member.sql("DELETE FROM t", db="other")
         self.assertEqual(self.member.sql("COMMIT", "SELECT count(*) FROM t", db="other"), [3099])
 
-    def test_a_hot_journal_beside_the_card_is_not_played_back(self):
+    def test_a_hot_journal_beside_the_stub_is_not_played_back(self):
         plain = sqlite3.connect("plain", isolation_level=None)
         self.addCleanup(plain.close)
         plain.executescript(f"CREATE TABLE z(x); PRAGMA cache_size = 2; BEGIN; INSERT INTO z {rows(99, 3000)}")

@@ -115,7 +115,7 @@ class Processes(Case):
                 codes += struct.unpack_from("q", guest.recv(4096))
             return codes
 
-    def test_a_guest_has_the_rights_of_its_descriptor_of_the_card(self):
+    def test_a_guest_has_the_rights_of_its_descriptor_of_the_stub(self):
         self.alone()
         readonly, cantopen = 8, 14
         self.assertEqual(self.call_as_guest("m1", os.O_RDWR), [0, 0, 0])
@@ -124,7 +124,7 @@ class Processes(Case):
             self.assertEqual(self.call_as_guest(path, flags), [cantopen])
         self.assertEqual([path.name for path in Path("m1.dgraft").iterdir() if path.stat().st_mode & 0o077], ["socket"])
 
-    def test_the_permissions_of_the_card_hold_for_users(self):
+    def test_the_permissions_of_the_stub_hold_for_users(self):
         self.alone()
         Path().chmod(0o755)
         guest = self.worker()

@@ -193,7 +193,7 @@ class Serve(Case):
             self.assertEqual(resource.prlimit(serve.pid, resource.RLIMIT_NOFILE), (hard, hard))
             serve.stop()
 
-    def test_raftctl_takes_a_card_and_names_the_right_tool(self):
+    def test_raftctl_takes_a_stub_and_names_the_right_tool(self):
         first, *others = self.cluster()
         Path("elsewhere").mkdir()
         run(RAFTCTL, "status", "--wait", "--servers", "../m1", "--timeout", 60, cwd="elsewhere")

@@ -15,7 +15,7 @@ class Stubs(Case):
             worker.open(name, **settings)
         self.assertIn(words, worker.logged())
 
-    def test_later_opens_need_only_the_path_and_may_correct_the_card(self):
+    def test_later_opens_need_only_the_path_and_may_correct_the_stub(self):
         self.alone(keep_log="1h", leaders=1).end()
         Path("m1").chmod(0o640)
         self.worker().open(keep_log="2h", leaders="", local=1).end()
@@ -27,13 +27,13 @@ class Stubs(Case):
         self.assertEqual(Path("m1").read_text(), stub)
         self.assertRaisesRegex(sqlite3.DatabaseError, "not a database", sqlite3.connect("m1").execute, "VACUUM")
 
-    def test_clients_come_by_tcp_if_the_card_says_so(self):
+    def test_clients_come_by_tcp_if_the_stub_says_so(self):
         run(RAFTCTL, "key", "new", "key")
         self.alone(members=member_list(1), key="key", listen="udp+tcp://")
         self.assertIn("listen = udp+tcp://\n", Path("m1").read_text())
         run(RAFTCTL, "status", "--wait", "--servers", "tcp://m1")
 
-    def test_a_card_may_come_from_any_editor(self):
+    def test_a_stub_may_come_from_any_editor(self):
         Path("m1").write_text("# ours\ndgraft-sqlite: 1\nID 1  # alone\n", encoding="utf-16", newline="\r\n")
         self.assertEqual(self.worker().open().status()["id"], 1)
         for text, words in ("2", "newer"), ("1\nmember = 1", "line 2"), ("1\nid = 1\nid = 2", "line 3"):
@@ -53,7 +53,7 @@ class Stubs(Case):
         sqlite3.connect("m1").execute("CREATE TABLE t(x)")
         self.refused("import", id=1)
 
-    def test_a_card_and_its_directory_need_each_other(self):
+    def test_a_stub_and_its_directory_need_each_other(self):
         self.alone().end()
         Path("m1").rename("copy")
         self.refused("stub file", id=1)

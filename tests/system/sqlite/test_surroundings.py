@@ -75,7 +75,7 @@ class Surroundings(Case):
             self.assertNotEqual(Path(name).stat().st_mtime_ns, before)
             Path(name).rmdir()
 
-    def test_a_plain_file_over_the_card_is_refused_and_its_data_can_be_restored(self):
+    def test_a_plain_file_over_the_stub_is_refused_and_its_data_can_be_restored(self):
         first, second = self.cluster()[:2]
         run("sqlite3", "backup", "PRAGMA page_size = 8192", "PRAGMA journal_mode = WAL", "CREATE TABLE u AS SELECT 7 x")
         stub = Path("m1").read_bytes()

@@ -32,7 +32,7 @@ Test(expire, a_removed_node_hides_no_leader_from_a_brief_client)
     expect_put_past_removed_node(CLIENT_BRIEF);
 }
 
-Test(expire, a_removed_node_hides_no_leader_from_a_lasting_client)
+Test(expire, a_removed_node_hides_no_leader_from_a_persistent_client)
 {
     expect_put_past_removed_node(CLIENT_PERSISTENT);
 }

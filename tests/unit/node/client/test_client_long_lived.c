@@ -12,7 +12,7 @@
 
 #define SUCCEEDS(kind) cr_assert_eq(call(kind), DGRAFT_KV_DONE, "%s", last.outcome.why)
 
-TestSuite(lasting, .init = world_begin, .fini = world_end);
+TestSuite(persistent, .init = world_begin, .fini = world_end);
 
 static void stop_members(void)
 {
@@ -21,7 +21,7 @@ static void stop_members(void)
     }
 }
 
-Test(lasting, survives_its_only_server_after_a_single_call)
+Test(persistent, survives_its_only_server_after_a_single_call)
 {
     open_client("10.0.0.1:7001", 2 * SECOND, CLIENT_PERSISTENT);
     SUCCEEDS(KV_GET);
@@ -32,7 +32,7 @@ Test(lasting, survives_its_only_server_after_a_single_call)
     cr_assert_eq(world.servers[3].puts, 1);
 }
 
-Test(lasting, follows_more_replacements_than_it_has_room_for_servers)
+Test(persistent, follows_more_replacements_than_it_has_room_for_servers)
 {
     static char addresses[2 * CLIENT_SERVERS_MAX][32];
     open_client("10.0.0.1:7001", 2 * SECOND, CLIENT_PERSISTENT);
@@ -52,7 +52,7 @@ Test(lasting, follows_more_replacements_than_it_has_room_for_servers)
 }
 
 /* The members' own addresses lead nowhere, as behind forwarded ports. */
-Test(lasting, loses_no_time_at_learned_addresses_that_it_cannot_reach)
+Test(persistent, loses_no_time_at_learned_addresses_that_it_cannot_reach)
 {
     world.members[1] = "10.9.0.1:7001";
     world.members[2] = "10.9.0.2:7001";
@@ -69,7 +69,7 @@ Test(lasting, loses_no_time_at_learned_addresses_that_it_cannot_reach)
 }
 
 /* Node 2 is at a given address, 4, and at its own. */
-Test(lasting, prefers_a_given_address_of_the_leader)
+Test(persistent, prefers_a_given_address_of_the_leader)
 {
     world.servers[4].is_down = false;
     world.servers[4].node = 2;
@@ -89,7 +89,7 @@ Test(lasting, prefers_a_given_address_of_the_leader)
     cr_assert(world.servers[2].puts == 1 && world.servers[4].puts == 1);
 }
 
-Test(lasting, leaves_a_server_that_answers_only_status_polls)
+Test(persistent, leaves_a_server_that_answers_only_status_polls)
 {
     open_client(ALL, 2 * SECOND, CLIENT_PERSISTENT);
     world.servers[1].is_stuck = true;
@@ -110,18 +110,18 @@ static void give_address_to(uint64_t cluster)
     cr_assert_gt(world.servers[4].requests, 0);
 }
 
-Test(lasting, sends_nothing_that_another_cluster_accepts)
+Test(persistent, sends_nothing_that_another_cluster_accepts)
 {
     give_address_to(OTHER);
     cr_assert_eq(world.servers[1].requests, 0);
 }
 
-Test(lasting, takes_no_answer_from_another_cluster_with_the_same_number)
+Test(persistent, takes_no_answer_from_another_cluster_with_the_same_number)
 {
     give_address_to(OWN);
 }
 
-Test(lasting, accepts_a_leader_whose_disk_was_replaced)
+Test(persistent, accepts_a_leader_whose_disk_was_replaced)
 {
     open_client(ALL, 2 * SECOND, CLIENT_PERSISTENT);
     keep_reading(SECOND);
@@ -129,7 +129,7 @@ Test(lasting, accepts_a_leader_whose_disk_was_replaced)
     SUCCEEDS(KV_PUT);
 }
 
-Test(lasting, looks_names_up_again_before_it_meets_a_cluster)
+Test(persistent, looks_names_up_again_before_it_meets_a_cluster)
 {
     open_client("db1:7001", 2 * SECOND, CLIENT_PERSISTENT);
     world.now_ns += 3600 * SECOND;
@@ -140,7 +140,7 @@ Test(lasting, looks_names_up_again_before_it_meets_a_cluster)
     cr_assert_eq(world.servers[2].puts, 1);
 }
 
-Test(lasting, uses_a_name_that_did_not_exist_when_it_was_opened)
+Test(persistent, uses_a_name_that_did_not_exist_when_it_was_opened)
 {
     /* The second status poll looks it up after 2.3 s, and the next attempt follows within a second. */
     open_client("db1:7001,db4:7001", 3400 * MS, CLIENT_PERSISTENT);
@@ -170,7 +170,7 @@ static void restore_at(unsigned count, uint64_t cluster)
     }
 }
 
-Test(lasting, changes_to_a_restored_cluster_after_ten_seconds)
+Test(persistent, changes_to_a_restored_cluster_after_ten_seconds)
 {
     static const dgraft_time_ns timeouts[] = {100 * MS, 3 * SECOND, 30 * SECOND};
     for (unsigned i = 0; i < 6; i++) {
@@ -183,7 +183,7 @@ Test(lasting, changes_to_a_restored_cluster_after_ten_seconds)
     }
 }
 
-Test(lasting, stays_if_only_half_of_the_given_servers_answer_for_another_cluster)
+Test(persistent, stays_if_only_half_of_the_given_servers_answer_for_another_cluster)
 {
     open_client("10.0.0.1:7001,10.0.0.2:7001", 2 * SECOND, CLIENT_PERSISTENT);
     restore_at(1, OTHER);
@@ -193,7 +193,7 @@ Test(lasting, stays_if_only_half_of_the_given_servers_answer_for_another_cluster
 }
 
 /* The name server fails just when the member moves. */
-Test(lasting, does_not_change_the_cluster_on_an_old_lookup)
+Test(persistent, does_not_change_the_cluster_on_an_old_lookup)
 {
     open_client("db1:7001", 2 * SECOND, CLIENT_PERSISTENT);
     restore_at(1, OTHER);
@@ -204,7 +204,7 @@ Test(lasting, does_not_change_the_cluster_on_an_old_lookup)
 }
 
 /* The client cannot reach node 4. A learner goes on naming it after it has died. */
-Test(lasting, stays_while_a_member_hears_a_leader)
+Test(persistent, stays_while_a_member_hears_a_leader)
 {
     world.members[4] = "10.0.0.4:7001";
     open_client(ALL, 2 * SECOND, CLIENT_PERSISTENT);
@@ -216,7 +216,7 @@ Test(lasting, stays_while_a_member_hears_a_leader)
     cr_assert_lt(time_to_succeed(), 12 * SECOND);
 }
 
-Test(lasting, does_not_repeat_a_change_in_a_restored_cluster)
+Test(persistent, does_not_repeat_a_change_in_a_restored_cluster)
 {
     open_client(ALL, 30 * SECOND, CLIENT_PERSISTENT);
     SUCCEEDS(KV_PUT);
@@ -229,7 +229,7 @@ Test(lasting, does_not_repeat_a_change_in_a_restored_cluster)
     SUCCEEDS(KV_PUT);
 }
 
-Test(lasting, holds_a_change_back_while_another_cluster_may_take_over)
+Test(persistent, holds_a_change_back_while_another_cluster_may_take_over)
 {
     open_client(ALL, 4 * SECOND, CLIENT_PERSISTENT);
     SUCCEEDS(KV_PUT);
@@ -241,7 +241,7 @@ Test(lasting, holds_a_change_back_while_another_cluster_may_take_over)
     SUCCEEDS(KV_PUT);
 }
 
-Test(lasting, keeps_its_session_if_its_own_cluster_returns)
+Test(persistent, keeps_its_session_if_its_own_cluster_returns)
 {
     open_client(ALL, 4 * SECOND, CLIENT_PERSISTENT);
     SUCCEEDS(KV_PUT);
@@ -256,7 +256,7 @@ Test(lasting, keeps_its_session_if_its_own_cluster_returns)
     cr_assert_eq(last.session, session);
 }
 
-Test(lasting, a_command_of_raftctl_follows_no_redirect_into_another_cluster)
+Test(persistent, a_command_of_raftctl_follows_no_redirect_into_another_cluster)
 {
     open_client("10.0.0.2:7001", 2 * SECOND, CLIENT_BRIEF);
     start_other(1, OTHER);
@@ -277,7 +277,7 @@ static bool watch_once(void)
     return ask.outcome.state == CLIENT_DONE;
 }
 
-Test(lasting, a_watch_keeps_its_cluster_for_ten_seconds)
+Test(persistent, a_watch_keeps_its_cluster_for_ten_seconds)
 {
     cr_assert(watch_once());
     start_other(1, OTHER);
@@ -296,7 +296,7 @@ static void open_with_key(void)
     keep_reading(SECOND);
 }
 
-Test(lasting, takes_a_key_that_changed_while_it_was_idle)
+Test(persistent, takes_a_key_that_changed_while_it_was_idle)
 {
     open_with_key();
     world.now_ns += 3600 * SECOND;
@@ -307,7 +307,7 @@ Test(lasting, takes_a_key_that_changed_while_it_was_idle)
     cr_assert_lt(world.now_ns - begun_ns, 100 * MS);
 }
 
-Test(lasting, keeps_its_key_while_the_file_is_damaged_or_ahead_of_the_servers)
+Test(persistent, keeps_its_key_while_the_file_is_damaged_or_ahead_of_the_servers)
 {
     open_with_key();
     world.key_file = key_of(0);
@@ -319,7 +319,7 @@ Test(lasting, keeps_its_key_while_the_file_is_damaged_or_ahead_of_the_servers)
     SUCCEEDS(KV_PUT);
 }
 
-Test(lasting, forgets_the_old_key)
+Test(persistent, forgets_the_old_key)
 {
     open_with_key();
     use_keys(2, 1);
@@ -329,7 +329,7 @@ Test(lasting, forgets_the_old_key)
     cr_assert_eq(call(KV_GET), DGRAFT_KV_NOT_DONE);
 }
 
-Test(lasting, takes_a_new_socket_after_five_silent_seconds)
+Test(persistent, takes_a_new_socket_after_five_silent_seconds)
 {
     for (unsigned i = 0; i < 4; i++) {
         open_client(ALL, i < 2 ? 100 * MS : 10 * SECOND, CLIENT_PERSISTENT);
@@ -344,7 +344,7 @@ Test(lasting, takes_a_new_socket_after_five_silent_seconds)
     }
 }
 
-Test(lasting, a_refused_delete_is_in_doubt_after_a_try_without_an_answer)
+Test(persistent, a_refused_delete_is_in_doubt_after_a_try_without_an_answer)
 {
     open_client(ALL, 2 * SECOND, CLIENT_PERSISTENT);
     SUCCEEDS(KV_PUT);
@@ -372,7 +372,7 @@ static void forward_ports(void)
 }
 
 /* The other cluster's status names none of the client's disks, so only the follower's list tells them apart. */
-Test(lasting, follows_no_redirect_into_a_cluster_with_the_same_number)
+Test(persistent, follows_no_redirect_into_a_cluster_with_the_same_number)
 {
     for (unsigned i = 0; i < 2; i++) {
         forward_ports();
@@ -384,7 +384,7 @@ Test(lasting, follows_no_redirect_into_a_cluster_with_the_same_number)
     }
 }
 
-Test(lasting, follows_a_redirect_at_once_if_no_status_names_disks)
+Test(persistent, follows_a_redirect_at_once_if_no_status_names_disks)
 {
     for (unsigned i = 0; i < 2; i++) {
         world.servers[1].hides_status = world.servers[2].hides_status = i == 0;
@@ -396,7 +396,7 @@ Test(lasting, follows_a_redirect_at_once_if_no_status_names_disks)
     }
 }
 
-Test(lasting, sends_no_change_to_a_cluster_that_came_while_it_was_idle)
+Test(persistent, sends_no_change_to_a_cluster_that_came_while_it_was_idle)
 {
     open_client(ALL, 2 * SECOND, CLIENT_PERSISTENT);
     SUCCEEDS(KV_PUT);
@@ -408,7 +408,7 @@ Test(lasting, sends_no_change_to_a_cluster_that_came_while_it_was_idle)
     cr_assert_eq(world.servers[1].requests, 0);
 }
 
-Test(lasting, stays_after_two_short_outages_that_are_far_apart)
+Test(persistent, stays_after_two_short_outages_that_are_far_apart)
 {
     open_client("10.0.0.1:7001", SECOND, CLIENT_PERSISTENT);
     restore_at(1, OTHER);
@@ -419,7 +419,7 @@ Test(lasting, stays_after_two_short_outages_that_are_far_apart)
     cr_assert_eq(world.servers[1].requests, 0);
 }
 
-Test(lasting, follows_a_restore_with_rare_and_short_calls)
+Test(persistent, follows_a_restore_with_rare_and_short_calls)
 {
     unsigned calls = 0;
     open_client(NAMES, 100 * MS, CLIENT_PERSISTENT);
@@ -431,7 +431,7 @@ Test(lasting, follows_a_restore_with_rare_and_short_calls)
     cr_assert(calls >= 90 && calls <= 110, "%u", calls);
 }
 
-Test(lasting, follows_a_restore_although_names_have_silent_addresses)
+Test(persistent, follows_a_restore_although_names_have_silent_addresses)
 {
     world.second_address = 7;
     open_client(NAMES, 2 * SECOND, CLIENT_PERSISTENT);
@@ -439,7 +439,7 @@ Test(lasting, follows_a_restore_although_names_have_silent_addresses)
     cr_assert_lt(time_to_succeed(), 12 * SECOND);
 }
 
-Test(lasting, stays_if_a_name_stands_for_both_clusters)
+Test(persistent, stays_if_a_name_stands_for_both_clusters)
 {
     world.second_address = 3;
     open_client("db1:7001", 2 * SECOND, CLIENT_PERSISTENT);
@@ -465,7 +465,7 @@ static unsigned foreign_servers(unsigned count)
     return foreign;
 }
 
-Test(lasting, a_watch_leaves_a_stray_node_for_the_cluster_of_most_given_servers)
+Test(persistent, a_watch_leaves_a_stray_node_for_the_cluster_of_most_given_servers)
 {
     for (unsigned i = 0; i < 2; i++) {
         stop_members();
@@ -499,7 +499,7 @@ static void renew_disks(unsigned replaced)
     }
 }
 
-Test(lasting, knows_its_cluster_after_all_disks_were_replaced)
+Test(persistent, knows_its_cluster_after_all_disks_were_replaced)
 {
     renew_disks(3);
     world.servers[3].is_down = true;
@@ -507,7 +507,7 @@ Test(lasting, knows_its_cluster_after_all_disks_were_replaced)
     cr_assert_eq(world.servers[1].puts, 2);
 }
 
-Test(lasting, does_not_take_a_cluster_with_some_replaced_disks_for_its_own)
+Test(persistent, does_not_take_a_cluster_with_some_replaced_disks_for_its_own)
 {
     for (unsigned replaced = 1; replaced <= 2; replaced++) {
         renew_disks(replaced);
@@ -519,7 +519,7 @@ Test(lasting, does_not_take_a_cluster_with_some_replaced_disks_for_its_own)
     }
 }
 
-Test(lasting, a_renewed_watch_keeps_its_key_until_the_new_one_works)
+Test(persistent, a_renewed_watch_keeps_its_key_until_the_new_one_works)
 {
     use_keys(1, 0);
     world.key_file = key_of(1);
@@ -531,7 +531,7 @@ Test(lasting, a_renewed_watch_keeps_its_key_until_the_new_one_works)
     cr_assert(watch_once());
 }
 
-Test(lasting, lets_no_other_cluster_confirm_a_key)
+Test(persistent, lets_no_other_cluster_confirm_a_key)
 {
     const struct dgraft_key key = key_of(2);
     const struct dgraft_seal_options options = {.side = DGRAFT_SIDE_SERVER, .key = &key};
@@ -542,7 +542,7 @@ Test(lasting, lets_no_other_cluster_confirm_a_key)
     keep_reading(3 * SECOND);
 }
 
-Test(lasting, does_not_change_to_a_key_for_monitors)
+Test(persistent, does_not_change_to_a_key_for_monitors)
 {
     open_with_key();
     use_keys(1, 2);
@@ -575,7 +575,7 @@ static void show_fingerprints(void)
     }
 }
 
-Test(lasting, ignores_a_cluster_with_the_same_number_and_other_node_ids)
+Test(persistent, ignores_a_cluster_with_the_same_number_and_other_node_ids)
 {
     show_fingerprints();
     start_other(4, OWN);
@@ -587,7 +587,7 @@ Test(lasting, ignores_a_cluster_with_the_same_number_and_other_node_ids)
     cr_assert_eq(world.servers[4].requests, 0);
 }
 
-Test(lasting, knows_its_cluster_by_the_fingerprint_when_no_known_disk_is_left)
+Test(persistent, knows_its_cluster_by_the_fingerprint_when_no_known_disk_is_left)
 {
     show_fingerprints();
     open_client(ALL, 2 * SECOND, CLIENT_PERSISTENT);
@@ -601,14 +601,14 @@ Test(lasting, knows_its_cluster_by_the_fingerprint_when_no_known_disk_is_left)
     SUCCEEDS(KV_PUT);
 }
 
-Test(lasting, polls_for_the_brief_status)
+Test(persistent, polls_for_the_brief_status)
 {
     open_client(ALL, 2 * SECOND, CLIENT_PERSISTENT);
     keep_reading(5 * SECOND);
     cr_assert_eq(world.whole_statuses, 0);
 }
 
-Test(lasting, stays_if_only_one_of_the_two_addresses_of_its_name_answers_for_another_cluster)
+Test(persistent, stays_if_only_one_of_the_two_addresses_of_its_name_answers_for_another_cluster)
 {
     world.second_address = 2;
     open_client("db1:7001", 2 * SECOND, CLIENT_PERSISTENT);
@@ -616,7 +616,7 @@ Test(lasting, stays_if_only_one_of_the_two_addresses_of_its_name_answers_for_ano
     cr_assert_geq(time_to_succeed(), 60 * SECOND);
 }
 
-Test(lasting, follows_a_restore_over_a_long_way)
+Test(persistent, follows_a_restore_over_a_long_way)
 {
     for (unsigned i = 0; i < 2; i++) {
         open_client(ALL, i == 0 ? 3 * SECOND : 100 * MS, CLIENT_PERSISTENT);
@@ -628,7 +628,7 @@ Test(lasting, follows_a_restore_over_a_long_way)
     }
 }
 
-Test(lasting, needs_two_round_trips_for_a_change_after_a_pause)
+Test(persistent, needs_two_round_trips_for_a_change_after_a_pause)
 {
     open_client(ALL, 2 * SECOND, CLIENT_PERSISTENT);
     SUCCEEDS(KV_PUT);
@@ -642,7 +642,7 @@ Test(lasting, needs_two_round_trips_for_a_change_after_a_pause)
     }
 }
 
-Test(lasting, looks_up_the_names_of_members_only_when_it_needs_them)
+Test(persistent, looks_up_the_names_of_members_only_when_it_needs_them)
 {
     world.members[2] = "db2:7001";
     world.members[3] = "db3:7001";
@@ -681,19 +681,19 @@ static void put_while_acknowledged_by(unsigned index)
     }
 }
 
-Test(lasting, keeps_its_socket_while_a_large_value_is_under_way)
+Test(persistent, keeps_its_socket_while_a_large_value_is_under_way)
 {
     put_while_acknowledged_by(0);
     cr_assert_eq(world.sockets, 1);
 }
 
-Test(lasting, takes_a_new_socket_although_a_follower_acknowledges_a_large_value)
+Test(persistent, takes_a_new_socket_although_a_follower_acknowledges_a_large_value)
 {
     put_while_acknowledged_by(1);
     cr_assert_eq(world.sockets, 2);
 }
 
-Test(lasting, a_watch_takes_a_new_socket_only_when_no_answer_is_under_way)
+Test(persistent, a_watch_takes_a_new_socket_only_when_no_answer_is_under_way)
 {
     open_client("10.0.0.1:7001,10.0.0.7:7001", SECOND, CLIENT_BRIEF);
     dgraft_client_watch(world.client, NULL);
@@ -710,7 +710,7 @@ Test(lasting, a_watch_takes_a_new_socket_only_when_no_answer_is_under_way)
     cr_assert_gt(world.sockets, 1);
 }
 
-Test(lasting, ignores_a_cluster_with_other_node_ids_if_only_one_of_the_two_has_a_fingerprint)
+Test(persistent, ignores_a_cluster_with_other_node_ids_if_only_one_of_the_two_has_a_fingerprint)
 {
     for (unsigned i = 0; i < 2; i++) {
         world.servers[1].fingerprint = i == 0 ? 77 : 0;
@@ -726,7 +726,7 @@ Test(lasting, ignores_a_cluster_with_other_node_ids_if_only_one_of_the_two_has_a
     }
 }
 
-Test(lasting, checks_an_address_again_at_which_an_unknown_node_answers)
+Test(persistent, checks_an_address_again_at_which_an_unknown_node_answers)
 {
     for (unsigned i = 0; i < 2; i++) {
         show_fingerprints();
@@ -745,7 +745,7 @@ Test(lasting, checks_an_address_again_at_which_an_unknown_node_answers)
 }
 
 /* Server 4 is a learner whose voters are gone. Their restored cluster runs at the same addresses. */
-Test(lasting, is_not_bound_by_a_learner_that_names_a_leader_which_it_does_not_hear)
+Test(persistent, is_not_bound_by_a_learner_that_names_a_leader_which_it_does_not_hear)
 {
     for (unsigned i = 0; i < 4; i++) {
         world.members[4] = "10.0.0.4:7001";
@@ -765,7 +765,7 @@ Test(lasting, is_not_bound_by_a_learner_that_names_a_leader_which_it_does_not_he
     }
 }
 
-Test(lasting, does_not_trust_a_status_that_has_waited_in_its_socket)
+Test(persistent, does_not_trust_a_status_that_has_waited_in_its_socket)
 {
     open_client("10.0.0.1:7001", 2 * SECOND, CLIENT_PERSISTENT);
     SUCCEEDS(KV_GET); /* the answer to the status poll that follows stays unread */
@@ -776,7 +776,7 @@ Test(lasting, does_not_trust_a_status_that_has_waited_in_its_socket)
     cr_assert_eq(world.servers[1].requests, 0);
 }
 
-Test(lasting, a_watch_stays_if_only_one_of_the_two_addresses_of_its_name_answers_for_another_cluster)
+Test(persistent, a_watch_stays_if_only_one_of_the_two_addresses_of_its_name_answers_for_another_cluster)
 {
     world.second_address = 2;
     for (unsigned round = 0; round < 40; round++) {

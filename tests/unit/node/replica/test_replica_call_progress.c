@@ -51,7 +51,7 @@ static uint64_t seconds_waited(enum dgraft_health health, uint64_t *number, dgra
     return (now_ns - begin_ns) / NS_PER_S;
 }
 
-Test(replica_patience, the_time_counts_from_the_last_progress)
+Test(replica_max_wait, the_time_counts_from_the_last_progress)
 {
     uint64_t *const numbers[] = {&status.core.commit,          &status.core.applied,        &status.core.received_bytes,
                                  &status.fragments.peer_bytes, &status.core.peers[0].match, &program_progress};
@@ -63,7 +63,7 @@ Test(replica_patience, the_time_counts_from_the_last_progress)
     }
 }
 
-Test(replica_patience, the_commands_of_others_count_only_while_the_member_is_behind)
+Test(replica_max_wait, the_commands_of_others_count_only_while_the_member_is_behind)
 {
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_OK, &status.core.applied, LONG_NS), 1);
     status.leader_commit = status.core.applied + 100; /* ten seconds of looks */
@@ -71,30 +71,30 @@ Test(replica_patience, the_commands_of_others_count_only_while_the_member_is_beh
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_OK, &status.core.applied, LONG_NS), 10);
 }
 
-Test(replica_patience, a_disk_that_hangs_gets_no_minute)
+Test(replica_max_wait, a_disk_that_hangs_gets_no_minute)
 {
     replica.function = "apply";
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_DISK_HANGS, &program_progress, 0), 1);
 }
 
-Test(replica_patience, a_growing_log_is_no_progress)
+Test(replica_max_wait, a_growing_log_is_no_progress)
 {
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_CATCHING_UP, &status.core.last.index, LONG_NS), 1);
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_CATCHING_UP, &status.core.durable, LONG_NS), 1);
 }
 
-Test(replica_patience, a_member_that_cannot_store_makes_no_progress)
+Test(replica_max_wait, a_member_that_cannot_store_makes_no_progress)
 {
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_NOT_STORED, &status.core.commit, LONG_NS), 1);
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_NOT_STORED, &program_progress, LONG_NS), 1);
 }
 
-Test(replica_patience, a_state_that_is_lost_again_and_again_makes_no_progress)
+Test(replica_max_wait, a_state_that_is_lost_again_and_again_makes_no_progress)
 {
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_STATE_LOST, &program_progress, LONG_NS), 20);
 }
 
-Test(replica_patience, bytes_that_lead_nowhere_are_no_progress)
+Test(replica_max_wait, bytes_that_lead_nowhere_are_no_progress)
 {
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_NO_LEADER, &status.fragments.peer_bytes, LONG_NS), 1);
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_UNHEARD, &status.fragments.peer_bytes, LONG_NS), 1);
@@ -103,7 +103,7 @@ Test(replica_patience, bytes_that_lead_nowhere_are_no_progress)
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_CATCHING_UP, &status.core.received_bytes, LONG_NS), 1);
 }
 
-Test(replica_patience, a_snapshot_that_is_sent_again_and_again_is_no_progress)
+Test(replica_max_wait, a_snapshot_that_is_sent_again_and_again_is_no_progress)
 {
     fails_every_ns = 5 * NS_PER_S;
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_OK, &status.fragments.peer_bytes, LONG_NS), 601); /* its own saves */
@@ -113,7 +113,7 @@ Test(replica_patience, a_snapshot_that_is_sent_again_and_again_is_no_progress)
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_CATCHING_UP, &status.fragments.peer_bytes, LONG_NS), 15);
 }
 
-Test(replica_patience, a_snapshot_that_a_log_waits_for_is_progress)
+Test(replica_max_wait, a_snapshot_that_a_log_waits_for_is_progress)
 {
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_WRITES_WAIT, &status.snapshot_advanced_at_ns, LONG_NS), 601);
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_NOT_COMMITTING, &status.snapshot_advanced_at_ns, LONG_NS), 601);
@@ -121,7 +121,7 @@ Test(replica_patience, a_snapshot_that_a_log_waits_for_is_progress)
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_NO_LEADER, &status.snapshot_advanced_at_ns, LONG_NS), 1);
 }
 
-Test(replica_patience, bytes_that_are_refused_again_and_again_are_no_progress)
+Test(replica_max_wait, bytes_that_are_refused_again_and_again_are_no_progress)
 {
     setbacks = &status.entries_refused;
     fails_every_ns = 5 * NS_PER_S;
@@ -129,7 +129,7 @@ Test(replica_patience, bytes_that_are_refused_again_and_again_are_no_progress)
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_OK, &status.core.received_bytes, LONG_NS), 601);
 }
 
-Test(replica_patience, a_sync_or_a_load_gets_a_minute)
+Test(replica_max_wait, a_sync_or_a_load_gets_a_minute)
 {
     replica.function = "commit";
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_STUCK, &program_progress, 0), 61);
@@ -143,7 +143,7 @@ Test(replica_patience, a_sync_or_a_load_gets_a_minute)
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_CATCHING_UP, &program_progress, 0), 61);
 }
 
-Test(replica_patience, the_program_can_give_up)
+Test(replica_max_wait, the_program_can_give_up)
 {
     gives_up = true;
     cr_assert_eq(seconds_waited(DGRAFT_HEALTH_OK, &status.core.commit, LONG_NS), 0);
