@@ -161,7 +161,7 @@ Test(gaps, in_the_kept_segments_are_named_with_a_command)
 {
     struct dgraft_history_view view;
     char path[64];
-    char kept[64];
+    char kept[80];
     for (int i = 0; i < 9; i++) {
         fill_segment();
     }
