@@ -12,8 +12,8 @@
 
 #define INPUT_PATHS_MAX 64u
 #define INPUT_HELP                                                                                                     \
-    "A file may be compressed (gzip, zstd) or a tar archive; - is standard input. The stub file of a replicated "      \
-    "SQLite database stands for its directory."
+    "A file may be compressed (gzip, zstd, xz, bzip2) or a tar archive; - is standard input. The stub file of a "      \
+    "replicated SQLite database stands for its directory."
 
 struct input {
     const char *paths[INPUT_PATHS_MAX]; /* valid until input_close */

@@ -42,7 +42,8 @@ enum { OPTION_LOCAL = 256 };
 static const struct argp_option options[] = {
     {"json", 'j', NULL, 0, "Print one JSON object per line, with the key and its value", 0},
     {"null", '0', NULL, 0, "Write keys as they are, each followed by a zero byte, for xargs -0", 0},
-    {"files", 'f', "PATH", 0, "Read a stopped node's directory, or a snapshot's file, instead of asking servers", 0},
+    {"files", 'f', "PATH", 0,
+     "Read a backup, or a node's directory, instead of asking servers. The node may be running", 0},
     {"sizes", 'l', NULL, 0, "Also print each value's size; with --json it replaces the value", 0},
     {"local", OPTION_LOCAL, NULL, 0, READ_LOCAL_HELP, 0},
     {0},
