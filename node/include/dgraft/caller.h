@@ -13,7 +13,8 @@
  * result.
  *
  * A caller may stay open, and idle, for any time. During calls, and only then, it adapts to changes of members, host
- * names and the key file, and to a restore, as the client of kv.h does. It must be able to reach every member.
+ * names and the key file, and to a restore, as the client of kv.h does. By UDP it must be able to reach every
+ * member; for TCP, see `servers`.
  *
  * Threads: any number of threads may share a caller, and their requests travel together. A caller keeps up to 32
  * commands in flight, and queues the others. A thread that is cancelled (pthread_cancel) during a call completes the
@@ -130,7 +131,7 @@ enum dgraft_replica_end dgraft_caller_query(struct dgraft_caller *caller, const 
 
 enum dgraft_caller_kind { DGRAFT_CALLER_SUBMIT = 1, DGRAFT_CALLER_RETRY = 2, DGRAFT_CALLER_QUERY = 3 };
 
-/* Makes one of the three calls above with a timeout of its own; 0: the caller's.
+/* Makes a submit, a retry or a query with a timeout of its own; 0: the caller's.
  *
  *     dgraft_caller_call(caller, DGRAFT_CALLER_QUERY, question, size, &result, 60000)
  *
@@ -141,8 +142,8 @@ enum dgraft_replica_end dgraft_caller_call_sized(size_t result_bytes, struct dgr
                                                  enum dgraft_caller_kind kind, const void *bytes, size_t size,
                                                  struct dgraft_replica_result *result, unsigned timeout_ms);
 
-/* Starts one of the three calls, and returns at once. The bytes are copied. Of `call`, it uses `done`, `argument`,
- * `timeout_ms`, which counts from now (0: the caller's), and `retry`, which only a RETRY sets.
+/* Starts a submit, a retry or a query, and returns at once. The bytes are copied. Of `call`, it uses `done`,
+ * `argument`, `timeout_ms`, which counts from now (0: the caller's), and `retry`, which only a RETRY sets.
  *
  *     struct dgraft_replica_call call = {.done = take_answer, .argument = request, .timeout_ms = 60000};
  *     if (dgraft_caller_call_async(caller, DGRAFT_CALLER_QUERY, question, size, &call) != DGRAFT_REPLICA_STARTED) ...

@@ -14,8 +14,11 @@
  *
  * Set `directory_lost` for one start after the directory was permanently lost, for example with its disk. The member
  * then creates a new directory, and fetches the data from the others. If it also has a new address, first restart the
- * others with the corrected list. Without this option, a member that has had a directory refuses to start with an empty
- * one, because the path may simply be wrong. Never use an old copy of the directory afterwards.
+ * others with the corrected list. Never use an old copy of the directory afterwards.
+ *
+ * Without that option, a member refuses to start with a missing or empty directory if another member remembers it,
+ * because the path may simply be wrong. A cluster's only member starts empty instead, unless it has a `bookmark`. So do
+ * members that have all lost their directories. Start your program only after its volume is mounted.
  *
  * `program` is your program's name: at most 63 printable ASCII characters, the same in all its versions. It is stored
  * in the directory, and a directory with another name is refused, so that two programs cannot destroy each other's

@@ -24,7 +24,7 @@ extern "C" {
 
 #define DGRAFT_TEST_MEMBERS_MAX 5u
 #define DGRAFT_TEST_TASKS_MAX   4096u /* at once, including the threads of callers */
-#define DGRAFT_TEST_OFF         (~0u) /* for the last three options */
+#define DGRAFT_TEST_OFF         (~0u) /* turns off `clock_error_ms`, `time_limit_s` or `watchdog_ms` */
 
 struct dgraft_test;
 
@@ -97,6 +97,7 @@ uint64_t dgraft_test_now_ns(struct dgraft_test *test);
 /* Returns a number from 0 to below - 1, which follows from the seed. */
 unsigned dgraft_test_random(struct dgraft_test *test, unsigned below);
 
+/* Returns the option `context`. */
 void *dgraft_test_context(struct dgraft_test *test);
 
 enum dgraft_test_stop {

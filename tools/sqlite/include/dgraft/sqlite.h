@@ -1,9 +1,11 @@
 /* Replicated SQLite for programs in C: link with -ldgraft_sqlite -lsqlite3, or with your own copy of SQLite 3.32 or
  * later. docs/sqlite.md is the manual.
  *
+ *     const char *uri = "file:app.db?vfs=dgraft&id=1&key=app.key"
+ *                       "&members=1=a:7001,2=b:7001,3=c:7001";
+ *     int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE;
  *     dgraft_sqlite_register(0);
- *     sqlite3_open_v2("file:app.db?vfs=dgraft&id=1&members=1=a:7001,2=b:7001,3=c:7001&key=app.key", &db,
- *                     SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_URI, NULL); */
+ *     sqlite3_open_v2(uri, &db, flags | SQLITE_OPEN_URI, NULL); */
 #ifndef DGRAFT_SQLITE_H
 #define DGRAFT_SQLITE_H
 
