@@ -21,6 +21,11 @@ from roff import Manual
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 NOW = int(os.environ.get("SOURCE_DATE_EPOCH", time.time()))
+LIBRARY = "Compile and link with `pkg-config --cflags --libs libdgraft`, or `libdgraft-shared`."
+# The headers that get manual pages.
+HEADERS = {"replica.h": LIBRARY, "caller.h": LIBRARY, "kv.h": LIBRARY,
+           "test_cluster.h": "Compile and link with `pkg-config --cflags --libs libdgraft_test`.",
+           "sqlite.h": "Link with `-ldgraft_sqlite -lsqlite3`."}
 
 
 def put(path: Path, text: str) -> None:
@@ -91,9 +96,9 @@ def main() -> None:
             write_command(manual, root / "usr/bin", ["dgraft-sqlite"], "")
             unit = HERE / "dgraft-sqlite@.service"
             put(root / "usr/lib/systemd/system" / unit.name, unit.read_text())
-        elif component == "dev":
-            for header in "replica.h", "kv.h":
-                write_header(manual, root / "usr/include/dgraft" / header)
+        for header in root.glob("usr/include/dgraft/*.h"):
+            if header.name in HEADERS:
+                write_header(manual, header, HEADERS[header.name])
         compress_pages(manual.folder)
         add_documents(root / "usr/share/doc" / package, version, maintainer)
 

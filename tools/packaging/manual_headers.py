@@ -13,7 +13,9 @@ from roff import Manual, bold, code, item, prose, see_also, summary_of
 COMMENT = r"/\*(?:(?!\*/).)*\*/"
 # A declaration, a constant or a field, with its comments; or a comment that stands alone.
 PIECE = re.compile(rf"\s*(?:(?P<alone>{COMMENT})\n\n|(?P<before>{COMMENT})?\s*"
-                   rf"(?P<code>#[^\n/]*|\w+ \w+ {{.*?\n}};|[A-Z_0-9]+ = \w+,?|[^;/#]+;) *(?P<after>{COMMENT})?)", re.S)
+                   rf"(?P<code>#[^\n/]*|\w+ \w+ {{(?:[^\n]*|.*?\n)}};|[A-Z_0-9]+ = \w+,?|[^;/#]+;) *(?P<after>{COMMENT})?)", re.S)
+# A macro, and the declaration of its function up to the first parameter that a program passes.
+SIZED = re.compile(r"^#define (?P<name>\w+)\(\.\.\.\) .*\n(?P<type>.*)(?P=name)_sized\([^,]*,\s*", re.M)
 END = re.compile(r"^#ifdef __cplusplus", re.M)
 COLUMNS = 70
 
@@ -90,12 +92,16 @@ def compound(entry: Entry) -> list[str]:
     return [f".SS {name}", *paragraphs(entry.comment), *map(definition, entries_of(textwrap.dedent(body)))]
 
 
-def types_for(declarations: str, types: dict[str, Entry]) -> list[str]:
-    """Returns the types that the declarations use, and those that their fields use."""
+def types_used(declarations: str, types: dict[str, Entry]) -> list[str]:
+    """Names the types that the declarations use, and those that their fields use."""
     names = [name for name in dict.fromkeys(re.findall(r"\w+", declarations)) if name in types]
     for name in names:
         names += [inner for inner in dict.fromkeys(re.findall(r"(?:struct|enum) (\w+)", types[name].codes[0]))
                   if inner in types and inner not in names]
+    return names
+
+
+def describe_types(names: list[str], types: dict[str, Entry]) -> list[str]:
     return [block for name in names for block in
             (compound(types[name]) if "{" in types[name].codes[0] else [f".SS {name}", definition(types[name])])]
 
@@ -105,29 +111,37 @@ def introduction_of(header: Path) -> str:
     return text_of(source[:source.index("*/") + 2])
 
 
-def write_header(manual: Manual, header: Path) -> None:
-    """The pages also cover the parts that the header includes, except for its binary interface."""
-    parts = [header.with_name(name) for name in re.findall(r'(?m)^#include "(\w+(?<!_abi)\.h)"', header.read_text())]
+def without_sized(source: str) -> str:
+    """Declares each macro that only passes the sizes of structs as the function that programs seem to call."""
+    return SIZED.sub(r"\g<type>\g<name>(", source)
+
+
+def write_header(manual: Manual, header: Path, linking: str) -> None:
+    """The pages also cover the header's own parts, NAME_*.h, except for its binary interface."""
+    included = re.findall(r'(?m)^#include "(\w+)(?<!_abi)\.h"', header.read_text())
+    parts = [header.with_stem(name) for name in included if name.startswith(f"{header.stem}_")]
     overview = f"dgraft_{header.stem}"
     introduction = introduction_of(header)
-    entries = [entry for path in (header, *parts)
-               for entry in entries_of(END.split(path.read_text().split('extern "C" {\n#endif\n')[1])[0])]
+    bodies = [END.split(path.read_text().split('extern "C" {\n#endif\n')[1])[0] for path in (header, *parts)]
+    entries = [entry for body in bodies for entry in entries_of(without_sized(body))]
     types = {found[1] or found[2]: entry for entry in entries
              if (found := re.match(r"\w+ (\w+) {|typedef .*?(dgraft_\w+)", entry.codes[0]))}
     groups = [entry for entry in entries if entry.functions]
     include = code(f"#include <dgraft/{header.name}>")
-    linking = prose("Compile and link with `pkg-config --cflags --libs libdgraft`, or `libdgraft-shared`.")
     for group in groups:
         prototypes = [code(folded(one_line(declaration))) for declaration in group.codes]
         manual.write(group.functions, 3, summary_of(group.comment), {
-            "SYNOPSIS": [include, *prototypes, linking],
+            "SYNOPSIS": [include, *prototypes, prose(linking)],
             "DESCRIPTION": paragraphs(group.comment) + paragraphs(group.topic)[1:],
-            "TYPES": types_for(" ".join(group.codes), types),
+            "TYPES": describe_types(types_used(" ".join(group.codes), types), types),
             "SEE ALSO": [see_also([f"{overview}.3"])]})
+    used = types_used(" ".join(declaration for group in groups for declaration in group.codes), types)
     manual.write([overview], 3, summary_of(introduction), {
-        "SYNOPSIS": [include, linking],
+        "SYNOPSIS": [include, prose(linking)],
         "DESCRIPTION": paragraphs(introduction) +
         [block for part in parts for block in (f".SS {part.name}", *paragraphs(introduction_of(part)))],
         "FUNCTIONS": [item(", ".join(f"{bold(name)}(3)" for name in group.functions), prose(summary_of(group.comment)))
                       for group in groups],
-        "CONSTANTS": [definition(entry) for entry in entries if entry.codes[0].startswith(("#define", "extern "))]})
+        "TYPES": describe_types([name for name in types if name not in used], types),
+        "CONSTANTS": [definition(entry) for entry in entries if entry.codes[0].startswith(("#define", "extern "))],
+        "SEE ALSO": [see_also([f"dgraft_{name}.3"]) for name in included if header.with_stem(name) not in parts]})
