@@ -13,7 +13,8 @@ from roff import Manual, bold, code, item, prose, see_also, summary_of
 COMMENT = r"/\*(?:(?!\*/).)*\*/"
 # A declaration, a constant or a field, with its comments; or a comment that stands alone.
 PIECE = re.compile(rf"\s*(?:(?P<alone>{COMMENT})\n\n|(?P<before>{COMMENT})?\s*"
-                   rf"(?P<code>#[^\n/]*|\w+ \w+ {{(?:[^\n]*|.*?\n)}};|[A-Z_0-9]+ = \w+,?|[^;/#]+;) *(?P<after>{COMMENT})?)", re.S)
+                   rf"(?P<code>#[^\n/]*|\w+ \w+ {{(?:[^\n]*|.*?\n)}};|[A-Z_0-9]+ = \w+,?|[^;/#]+;)"
+                   rf" *(?P<after>{COMMENT})?)", re.S)
 # A macro, and the declaration of its function up to the first parameter that a program passes.
 SIZED = re.compile(r"^#define (?P<name>\w+)\(\.\.\.\) .*\n(?P<type>.*)(?P=name)_sized\([^,]*,\s*", re.M)
 END = re.compile(r"^#ifdef __cplusplus", re.M)
