@@ -27,3 +27,7 @@ dgraft_add_test(bench/seconds TIER ci COMMAND raftctl bench --sustained --quick 
 dgraft_test_helper(kv_pauses EXCLUDE_FROM_ALL LINKS dgraft_kv)
 # The same: the puts of kv.h, for kv_speed.sh.
 dgraft_test_helper(kv_speed EXCLUDE_FROM_ALL LINKS kv_client)
+# For docs/disk-space.md: slow_follower.py preloads it.
+add_library(slow_disk MODULE slow_disk.c)
+dgraft_compile_options(slow_disk)
+target_compile_definitions(slow_disk PRIVATE _GNU_SOURCE)
