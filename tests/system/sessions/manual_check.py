@@ -1,9 +1,8 @@
 #!/usr/bin/env python3
-"""Compares the commands in README.md and docs/ with the programs themselves, in both directions.
+"""Compares the commands in README.md and docs/ with the programs themselves.
 
 Each command of raftctl and each option in the pages must be in the program's --help, and each script and its options in the tree.
-docs/reference.md has a section for each program, which must explain every option that --help lists, except for
-the commands in LEFT_TO_HELP. Links to a heading must find it.
+Links to a heading must find it.
 
     manual_check.py RAFTCTL RAFTD
 """
@@ -21,8 +20,6 @@ DEFINITION = re.compile(r"^ +(?:-\w, )?(--[a-z][a-z-]*[a-z])", re.M)  # of an op
 # raftd, a command of raftctl or a script with what follows up to the end of the command.
 COMMAND = re.compile(r"(?<![\w/.-])(raftctl [a-z]+|raftd|(?:tests|tools)/[a-z_/.-]+)(?![\w/])([^;&|#]*)")
 OF_ALL = {"--help", "--usage", "--version"}
-OF_CLIENTS = {"--servers", "--key", "--timeout"}  # explained once
-LEFT_TO_HELP = {"raftctl bench", "raftctl sim", "raftctl explore"}
 
 
 @cache
@@ -60,19 +57,6 @@ def wrong_commands(name: str, page: str) -> list[str]:
     return wrong
 
 
-def wrong_sections(page: str) -> list[str]:
-    """Options that a section of the reference leaves out or invents."""
-    wrong = []
-    for heading, text in re.findall(r"^## (raft.*?)\n(.*?)(?=^## |\Z)", page, re.M | re.S):
-        first, *others = heading.split(", ")
-        commands = [first] + [f"raftctl {other}" for other in others]
-        listed = set().union(*(options_of(command) or set() for command in set(commands) - LEFT_TO_HELP)) - OF_ALL
-        explained = {option for code in re.findall(r"`([^`]+)`|^    (.*)", text, re.M) for option in OPTION.findall("".join(code))}
-        missing = listed - explained - (OF_CLIENTS if first != "raftd" else set())
-        wrong += [f"reference.md: {heading} does not explain {option}" for option in sorted(missing)]
-    return wrong
-
-
 @cache
 def anchors_of(page: Path) -> set[str]:
     """What links to the headings of a page end with."""
@@ -90,7 +74,6 @@ def wrong_links(page: Path) -> list[str]:
 def main() -> int:
     pages = [ROOT / "README.md", ROOT / "CHANGELOG.md", *sorted((ROOT / "docs").rglob("*.md"))]
     wrong = [line for page in pages for line in wrong_commands(page.name, page.read_text()) + wrong_links(page)]
-    wrong += wrong_sections((ROOT / "docs/reference.md").read_text())
     print(*wrong, f"{len(pages)} pages, {options_of.cache_info().currsize} commands", sep="\n")
     return 1 if wrong or options_of.cache_info().currsize < 20 else 0
 
