@@ -88,5 +88,5 @@ spec:
       - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
   - metadata: {name: data}
-    # Allow about eight times the size of the database: see "Disk space" in docs/operations.md.
+    # Allow about eight times the size of the database: see docs/disk-space.md.
     spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}

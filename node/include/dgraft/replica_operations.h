@@ -3,7 +3,7 @@
  * `members` may differ from one start to the next. If the cluster's first start fails on some members, correct the
  * list, or whatever else they report, and restart all of them.
  *
- * To add a member, call dgraft_replica_add_member: docs/embedding.md has the steps. Restarting all members with a
+ * To add a member, call dgraft_replica_add_member: docs/members.md has the steps. Restarting all members with a
  * longer list also adds it, unless it was removed earlier.
  *
  * A member that is listed as "4=HOST:PORT/learner" has the state, and can submit and read, but neither votes nor leads.

@@ -32,8 +32,8 @@ apt_install() {
 # mounts are shared among its services, or they would not see their credentials.
 boot() {
     group=$(findmnt --first-only --noheadings --types cgroup2 --output TARGET) || return 1
-    group+=$(sed -n 's/^0:://p' /proc/self/cgroup)/dgraft-test-$$
-    mkdir "$group" || return 1
+    group+=$(sed -n 's/^0:://p' /proc/self/cgroup)
+    group=$(mktemp -d "$group/dgraft-test-XXXXXX") || return 1
     (
         echo $BASHPID >"$group/cgroup.procs"
         # shellcheck disable=SC2016 # for the inner shell

@@ -104,7 +104,8 @@ step_sqlite() {
 recipe() {
     local db=/var/lib/app$1/app.db id=$1 commands
     # shellcheck disable=SC2016 # the backquotes are Markdown's
-    commands=$(sed -n "/^#* $2\$/,/^\`\`\`\$/p" /usr/share/doc/dgraft-sqlite/docs/sqlite.md | sed -n '/^```sh$/,${/^```/!p}')
+    commands=$(sed -n "/^#* $2\$/,/^\`\`\`\$/p" /usr/share/doc/dgraft-sqlite/docs/sqlite{,-operations}.md |
+        sed -n '/^```sh$/,${/^```/!p}')
     [[ -n $commands && -n $db && -n $id ]]
     eval "$commands"
 }
@@ -172,23 +173,23 @@ remove_instances() {
     rm -r /var/lib/dgraft/* /etc/dgraft/*
 }
 
-# The recipes of the installed manual, as they are written. Then those that it has only in words.
-step_manual() {
-    unset DGRAFT_KEY DGRAFT_SERVERS
-    mkdir manual && cd manual
-    # Without a person's pauses between them, the recipes would exceed systemd's limit of five starts in ten seconds.
-    mkdir -p /run/systemd/system/raftd@.service.d
-    printf '[Unit]\nStartLimitIntervalSec=0\n' >/run/systemd/system/raftd@.service.d/manual.conf
-    systemctl daemon-reload
-    # shellcheck disable=SC2016 # the backquotes are Markdown's
-    eval "$(sed -n '/^```sh$/,/^```$/{/^```/!p}' /usr/share/doc/dgraft-tools/docs/{operations,members,replace,backup,failures}.md)"
-    [ "$(raftctl get greeting)" = hello ]
+# What the manual says only in words of the unit raftd@. tests/delivery/packages/machines follows its recipes.
+step_instances() {
+    mkdir instances && cd instances
+    DGRAFT_KEY=$PWD/cluster.key DGRAFT_SERVERS=${DGRAFT_SERVERS//localhost/127.0.0.1}
+    raftctl key new cluster.key
+    for n in 1 2 3; do
+        install -m 600 cluster.key /etc/dgraft/n$n.key && touch /etc/dgraft/n$n.conf
+        raftctl format /var/lib/dgraft/n$n --cluster demo --node $n --members "${MEMBERS//localhost/127.0.0.1}"
+        systemctl enable --now raftd@n$n
+    done
+    raftctl status --wait
+    raftctl put greeting hello
 
     systemctl stop raftd@n3
-    systemctl reset-failed
     find /var/lib/dgraft/n3 -mindepth 1 -delete # as on a mount point, which the service still owns
     raftctl format /var/lib/dgraft/n3 --node 3 --replace 127.0.0.1:7001
-    echo 'directory = elsewhere' >>/etc/dgraft/n3.conf
+    printf '%s\n' 'listen = 127.0.0.1:7003' 'directory = elsewhere' >/etc/dgraft/n3.conf
     systemctl start raftd@n3
     raftctl status --wait
     (await unit_says 3 'Status: .node 3 is healthy') # in a subshell, so that the trap prints the journal
@@ -196,11 +197,9 @@ step_manual() {
 
     unset DGRAFT_KEY DGRAFT_SERVERS
     fails raftctl status
-    rm /etc/dgraft/n{1,2,4}.conf
+    rm /etc/dgraft/n{1,2}.conf
     [[ $(raftctl get greeting 2>&1) == *raftd@n3*hello ]]
     remove_instances
-    rm /run/systemd/system/raftd@.service.d/manual.conf
-    systemctl daemon-reload
 }
 
 step_upgrade_from_release() {

@@ -42,13 +42,21 @@ dgraft_add_session(leaders_session ci)
 dgraft_add_session(service_session ci)
 dgraft_add_session(suspect_session ci other_program)
 
+add_executable(example_service ${PROJECT_SOURCE_DIR}/docs/examples/service.c)
+dgraft_compile_options(example_service)
+target_compile_definitions(example_service PRIVATE _POSIX_C_SOURCE=200809L)
+target_link_libraries(example_service PRIVATE dgraft::dgraft)
+dgraft_add_test(system/manual_session_own_program TIER ci COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/manual_session.sh"
+    $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd> $<TARGET_FILE:example_service>)
+
 dgraft_add_test(system/notify_session TIER ci
     COMMAND "${PROJECT_SOURCE_DIR}/tests/delivery/packages/notify_session.py" $<TARGET_FILE:raftctl>
             $<TARGET_FILE:raftd>)
 dgraft_add_test(system/manual_check TIER quick
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/manual_check.py" $<TARGET_FILE:raftctl> $<TARGET_FILE:raftd>)
-dgraft_add_test(system/reference_check TIER ci
-    COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/reference_check.py" $<TARGET_FILE:raftctl>)
+dgraft_add_test(system/reference_check TIER ci COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/reference_check.py")
+dgraft_add_test(system/options_check TIER quick
+    COMMAND "${PROJECT_SOURCE_DIR}/tests/checks/options.py" $<TARGET_FILE:raftd>)
 if(DGRAFT_BUS)
     foreach(transport bus survey)
         dgraft_add_test(system/transport_session_${transport} TIER ci

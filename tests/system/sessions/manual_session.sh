@@ -1,40 +1,79 @@
 #!/bin/bash
-# Runs the blocks of commands in the manual's pages on operations as somebody would type them, in one shell:
-# a cluster is made, changes its key, members and a disk, and is restored in three ways. Only the address and the
-# folders are others, and a function stands in for systemd. tests/delivery/packages/debian runs them under the real one.
+# Follows the manual's recipes (tests/support/recipes.sh) for raftd, or with COUNTER for docs/examples/service.c. Folders
+# stand in for the machines, and functions for systemd, scp and the compiler. tests/delivery/packages/machines has the
+# real ones.
 #
-#   manual_session.sh RAFTCTL RAFTD
+#   manual_session.sh RAFTCTL RAFTD [COUNTER]
+# shellcheck disable=SC2317 # the recipes call these functions
 set -u
-docs=$(realpath "$(dirname "$0")/../../../docs")
+top=$(realpath "$(dirname "$0")/../../..")
 # shellcheck source=tests/system/sessions/session.sh
-. "$(dirname "$0")/session.sh"
+. "$top/tests/system/sessions/session.sh"
+# shellcheck source=tests/support/recipes.sh
+. "$top/tests/support/recipes.sh"
+counter=${3:-}
+
+start_unit() { # NAME
+    local command environment
+    rm -f "$work/n$n.out"
+    if [ "$1" = "raftd@n$n" ]; then
+        launch "$n" raftd --config "etc/n$n.conf" --key "etc/n$n.key" "data/n$n"
+        ready "$n"
+    else
+        read -ra command < <(sed -n 's/^ExecStart=//p' "units/$1.service")
+        read -ra environment < <(sed -n "s,%d/key,etc/n$n.key,; s/^Environment=//p" "units/$1.service")
+        launch "$n" env "${environment[@]}" "${command[@]}"
+    fi
+}
 
 systemctl() {
-    local name=${*: -1}
-    name=${name#raftd@}
-    [[ ! $1 =~ ^(stop|restart|disable)$ ]] || stop "${name#n}"
-    [[ $1 =~ ^(start|restart|enable)$ ]] || return 0
-    rm -f "$name.out"
-    launch "${name#n}" raftd --config "etc/$name.conf" --key "etc/$name.key" "data/$name"
-    ready "${name#n}"
+    [[ ! $1 =~ ^(stop|restart|disable)$ ]] || stop "$n"
+    [[ ! $1 =~ ^(start|restart|enable)$ ]] || start_unit "${*: -1}"
 } 2>&3
 
+scp() {
+    local word words=()
+    for word; do
+        [[ ! $word =~ ^([a-d]):(.*) ]] || word=$work/${BASH_REMATCH[1]}/${BASH_REMATCH[2]}
+        words+=("$word")
+    done
+    cp "${words[@]}"
+}
+
+cc() {
+    cp "$counter" "${*: -1}"
+}
+
+pkg-config() {
+    true
+}
+
 raftctl() {
+    [[ ! $1 =~ ^(submit|query)$ ]] || set -- "$@" --timeout "$patience"
     operate "$@"
 }
 
-mkdir bin data etc
+on() { # MACHINE COMMANDS
+    # shellcheck disable=SC2034 # each machine has its own
+    local n members dir unit before DGRAFT_SERVERS DGRAFT_KEY commands
+    commands=$(sed -E "s/127\.0\.0\.1/$host/g; s/\bb:7002/$host:7012/g
+        s/\ba:7001/$host:7001/g; s/\bb:7001/$host:7002/g; s/\bc:7001/$host:7003/g; s/\bd:7001/$host:7004/g
+        s,/var/lib/dgraft,data,g; s,/etc/dgraft,etc,g; s,/usr/local/bin,bin,g; s,/etc/systemd/system,units,g" <<<"$2")
+    cd "$work/$1" || exit 1
+    trap 'die "exit code $? of $BASH_COMMAND in: $commands" 2>&3' ERR
+    eval "$commands" >>"$work/out" 2>>"$work/err" </dev/null
+    trap - ERR
+}
+
+mkdir -p bin {a,b,c,d}/{bin,data,etc,units}
 ln -s "$raftd" bin/raftd
 PATH=$PWD/bin:$PATH
-commands=$(sed -n '/^```sh$/,/^```$/{/^```/!p}' "$docs"/{operations,members,replace,backup,failures,status}.md |
-    sed "s/127\.0\.0\.1/$host/g; s,/var/lib/dgraft,data,g; s,/etc/dgraft,etc,g")
-[ "$(grep -c raftctl <<<"$commands")" -ge 10 ] || die 'the pages have hardly any commands'
-
 exec 3>&2
-trap 'die "exit code $? of the manual'"'s"' $BASH_COMMAND" 2>&3' ERR
-eval "$commands" >out 2>err </dev/null
-trap - ERR
-says out '^hello'
-says out 'a whole snapshot'
-[ "$(grep -c '^healthy' out)" -ge 19 ] || die 'a loop has stopped early'
-healthy
+if [ -n "$counter" ]; then
+    follow_recipes "$top/docs" 'your own program'
+else
+    follow_recipes "$top/docs" raftd
+    [ "$(grep -c '^hello' "$work/out")" -eq 2 ] || die 'the first day or the undo has not printed its value'
+fi
+says "$work/out" 'a whole snapshot'
+[ "$(grep -c '^healthy' "$work/out")" -ge 24 ] || die 'too few blocks have run'
