@@ -46,6 +46,22 @@ note_move() {
     done
 }
 
+# make_mistake PROGRAM: what backup.md assumes for "Undo a mistake". The snapshot makes its recipes need the backup.
+make_mistake() {
+    local mistake='raftctl submit add'
+    [ "$1" != raftd ] || mistake='raftctl delete greeting'
+    type_on a "raftctl backup nightly.backup && $mistake && raftctl status --wait && raftctl snapshot"
+}
+
+# follow_page FILE PROGRAM
+follow_page() {
+    local undo='^## Undo a mistake$'
+    run_blocks "$2" < <(sed "/$undo/Q" "$1")
+    grep -q "$undo" "$1" || return 0
+    make_mistake "$2"
+    run_blocks "$2" < <(sed -n "/$undo/,\$p" "$1")
+}
+
 # follow_recipes DOCS PROGRAM: PROGRAM is "raftd" or "your own program". No recipe may lose a write that preceded it.
 follow_recipes() {
     local write='raftctl submit add' count='raftctl query sum' writes=1 page
@@ -60,7 +76,7 @@ follow_recipes() {
     for page in members replace backup failures status; do
         type_on a "$write"
         writes=$((writes + 1))
-        run_blocks "$2" <"$1/$page.md"
+        follow_page "$1/$page.md" "$2"
         [ "$page $2" != 'members raftd' ] || note_move
         type_on a "raftctl status --wait && [ \"\$($count)\" = $writes ]"
     done
