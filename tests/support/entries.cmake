@@ -5,6 +5,11 @@ set(DGRAFT_TIERS quick ci search sanitize deliver system extra)
 # A test that leaks may still exit with 0, so a sanitizer's report in its output fails it.
 set(DGRAFT_SANITIZER_WORDS "LeakSanitizer|AddressSanitizer|ThreadSanitizer|runtime error:")
 
+# The environment of a test that closes busy connections of nng. nng 1.5.2 loses a message when a connection closes
+# while one of its threads hands it to another. So the leak checker ignores what nng allocated; a datagram that dgraft
+# forgets shows all the same, by the buffer around it.
+set(DGRAFT_NNG_LEAKS "LSAN_OPTIONS=suppressions=${CMAKE_CURRENT_LIST_DIR}/nng.supp:print_suppressions=0")
+
 # A timeout only catches a hang, so it is far beyond what the longest test takes on a busy machine.
 set(DGRAFT_HANG_SECONDS 1200)
 set(DGRAFT_LONG_HANG_SECONDS 10800)

@@ -71,6 +71,8 @@ if(DGRAFT_BUS)
         target_link_libraries(history_${carrier} PRIVATE harness dgraft::node)
         dgraft_add_test(cluster/replica_history_${carrier} TIER system
             COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/replica_history.py $<TARGET_FILE:history_${carrier}> --no-udp --key)
+        set_tests_properties(cluster/replica_over_${carrier} cluster/replica_history_${carrier} PROPERTIES
+            ENVIRONMENT "${DGRAFT_NNG_LEAKS}")
     endforeach()
 endif()
 

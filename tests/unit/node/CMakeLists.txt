@@ -29,9 +29,7 @@ dgraft_test_program(admin FOLDER admin LINKS dgraft::node PkgConfig::JANSSON)
 dgraft_test_program(client FOLDER client SOURCES client/client_tasks.c client/client_world.c client/fake_servers.c
     LINKS dgraft::testing)
 dgraft_test_program(runtime FOLDER runtime LINKS dgraft::node)
-# It closes nodes on a bus, where nng can lose a message: see ../wire/CMakeLists.txt.
-set_tests_properties(unit/node PROPERTIES
-    ENVIRONMENT "LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/unit/wire/nng.supp:print_suppressions=0")
+set_tests_properties(unit/node PROPERTIES ENVIRONMENT "${DGRAFT_NNG_LEAKS}") # it closes nodes on a bus
 dgraft_test_program(replica FOLDER replica SOURCES replica/stored_rig.c LINKS driver_rig)
 dgraft_test_program(testing FOLDER testing LINKS dgraft::testing)
 dgraft_add_test(unit/cluster_500_seeds TIER extra KIND test-cluster

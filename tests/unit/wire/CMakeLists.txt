@@ -23,10 +23,8 @@ if(DGRAFT_BUS)
     target_compile_definitions(test_wire PRIVATE DGRAFT_TEST_BUS)
     target_link_libraries(test_wire PRIVATE nng::nng)
     target_link_options(test_wire PRIVATE -Wl,--wrap=nng_dialer_start) # test_bus_silence.c counts the calls
-    # nng 1.5.2 loses a message when a connection closes while one of its threads hands it to another. So the leak checker
-    # is not told what nng allocated; a datagram that dgraft forgets shows all the same, by the buffer around it.
     set_tests_properties(unit/transports unit/transports_closing unit/bus unit/bus_names unit/bus_silence unit/survey PROPERTIES
-        ENVIRONMENT "LSAN_OPTIONS=suppressions=${CMAKE_CURRENT_SOURCE_DIR}/nng.supp:print_suppressions=0")
+        ENVIRONMENT "${DGRAFT_NNG_LEAKS}")
 endif()
 
 dgraft_test_helper(seal_cost EXCLUDE_FROM_ALL LINKS harness dgraft::wire)
