@@ -137,12 +137,17 @@ static int use_copy(struct sql_view *view, uint32_t block, uint32_t copy)
     return error != 0 ? error : sql_map_set(users, copy, sql_map_get(users, copy) + 1);
 }
 
+static bool reads_file(const struct sql_view *view, uint32_t block)
+{
+    return view->error == 0 && block < sql_block_count(view->size) && sql_map_get(&view->copies, block) == 0;
+}
+
 /* A failure concerns only the views. */
 static void keep_for_views(struct sql_image *image, uint32_t block, const uint8_t *old)
 {
     uint32_t copy = 0;
     for (struct sql_view *view = image->views; view != NULL; view = view->next) {
-        if (view->error != 0 || block >= sql_block_count(view->size) || sql_map_get(&view->copies, block) != 0) {
+        if (!reads_file(view, block)) {
             continue;
         }
         view->error = copy == 0 ? make_copy(image, block, old, &copy) : 0;
@@ -299,11 +304,34 @@ static int write_zeros(int file, uint64_t begin, uint64_t end)
     return error;
 }
 
+/* forget_beyond keeps no copy of a block whose checksum is 0, that of zeros. But one in 2^32 other blocks has that
+ * checksum, too, so look at such a block if a view still reads it. */
+static void keep_unless_zeros(struct sql_image *image, uint32_t block)
+{
+    static const uint8_t zeros[SQL_BLOCK_BYTES];
+    uint8_t bytes[SQL_BLOCK_BYTES];
+
+    (void)pthread_mutex_lock(&image->lock);
+    const struct sql_view *view = image->views;
+    while (view != NULL && !reads_file(view, block)) {
+        view = view->next;
+    }
+    if (view != NULL && sql_map_get(&image->checksums, block) == 0 &&
+        (sql_block_read(image->file, block, bytes) != 0 || memcmp(bytes, zeros, sizeof zeros) != 0)) {
+        keep_for_views(image, block, NULL);
+    }
+    (void)pthread_mutex_unlock(&image->lock);
+}
+
 /* A file system that copies on write may have no room for the zeros. The file is then cut instead. */
 int sql_image_shrink(struct sql_image *image, uint64_t size, uint64_t old_size)
 {
     const uint64_t blocks_end = sql_block_offset(sql_block_count(dgraft_max(old_size, size)));
     const uint64_t end = dgraft_min(blocks_end, image->size);
+    for (uint32_t block = (uint32_t)(size / SQL_BLOCK_BYTES); block < sql_block_count(end); block++) {
+        keep_unless_zeros(image, block);
+    }
+
     int error = forget_beyond(image, size);
     if (error == 0 && end > size) {
         error = write_zeros(image->file, size, end);
