@@ -66,6 +66,7 @@ struct dgraft_segment_header {
     /* Size of the file when the log began to use it; 0: that size was not known to be durable. */
     uint64_t made_bytes;
     uint64_t file_bytes; /* current size of the file */
+    uint16_t version;    /* of the format. From version 2 on, the segment's batches have a `records_hash` */
 };
 
 /* The header of a snapshot file. After it come `snapshot.size` bytes with the members, the sessions, and the state
@@ -101,12 +102,13 @@ struct dgraft_batch {
     uint64_t wall_clock_ns;       /* time of day of the write */
     /* `version` of the newest save of term and vote that was known to be durable when this batch was written. */
     uint64_t saves;
-    dgraft_term term; /* the term in the save that `saves` names */
-    uint32_t records_checksum;
+    dgraft_term term;          /* the term in the save that `saves` names */
+    uint32_t records_checksum; /* CRC32C of all records */
     /* The whole log before this batch is superseded. The log restarts after `floor`, the last entry of a snapshot. */
     bool restart;
     /* The batch is a repair: its entries replace damaged ones at or below `keep`, which is the log's last index. */
     bool mends;
+    uint64_t records_hash; /* XXH3-64 of all records; 0 in a segment of version 1 */
 };
 
 /* The callbacks through which dgraft_inspect reports what it reads. Any of them may be NULL. Their arguments are views,
