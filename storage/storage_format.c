@@ -1,4 +1,5 @@
 /* Makes the directory of a new node: its lock, its first segment, and last its state. */
+#include "batch_sums.h"
 #include "disk_format.h"
 #include "format_leftovers.h"
 #include "storage_private.h"
@@ -77,21 +78,15 @@ static int write_log(struct dgraft_disk *disk, const struct dgraft_identity *ide
                                                  .sequence = 1,
                                                  .first_batch = 1,
                                                  .first = 1,
+                                                 .version = DGRAFT_SEGMENT_VERSION,
                                                  /* the size for an empty log shows that the node joined the cluster
                                                   * (storage_start.c) */
                                                  .made_bytes = DGRAFT_BLOCK_BYTES +
                                                                2 * (uint64_t)DGRAFT_BATCH_HEADER_BYTES + size};
     struct dgraft_place place = {identity->store, 1, DGRAFT_BLOCK_BYTES};
-    struct dgraft_batch batch = {.length = DGRAFT_BATCH_HEADER_BYTES + size,
-                                 .number = 1,
-                                 .first = 1,
-                                 .count = count,
-                                 .membership = membership,
-                                 .saves = 2,
-                                 .term = 1,
-                                 .records_checksum = dgraft_crc32c(0, records, size)};
-    struct dgraft_batch mark = {.length = DGRAFT_BATCH_HEADER_BYTES,
-                                .number = 2,
+    struct dgraft_batch batch = {
+        .number = 1, .first = 1, .count = count, .membership = membership, .saves = 2, .term = 1};
+    struct dgraft_batch mark = {.number = 2,
                                 .keep = count,
                                 .first = (dgraft_index)count + 1,
                                 .floor = {count, count > 0 ? 1 : 0},
@@ -99,6 +94,8 @@ static int write_log(struct dgraft_disk *disk, const struct dgraft_identity *ide
                                 .saves = 2,
                                 .term = 1};
 
+    dgraft_batch_sum(&batch, &(struct iovec){records, size}, 1);
+    dgraft_batch_sum(&mark, NULL, 0);
     dgraft_segment_encode(&header, block);
     dgraft_batch_encode(&batch, &place, headers[0]);
     mark.previous = batch.checksum;

@@ -2,11 +2,13 @@
  * damage is found while other nodes still have the data. The owner plans each step, because it knows what is in force.
  * Any thread may then read, with a window and files of its own. Segments are only appended to, and the thread that
  * scrubs also removes them, so the planned data stays in place until the step is done. */
+#include "batch_sums.h"
 #include "storage_private.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <xxhash.h>
 
 void dgraft_scrub_init(struct dgraft_scrub *scrub, struct dgraft_disk *disk)
 {
@@ -19,6 +21,8 @@ void dgraft_scrub_close(struct dgraft_scrub *scrub)
     dgraft_disk_close(scrub->window.disk, scrub->window.file);
     dgraft_window_free(&scrub->window);
     dgraft_verification_end(&scrub->verification, scrub->window.disk);
+    (void)XXH3_freeState(scrub->hash);
+    scrub->hash = NULL;
     scrub->window.file = -1;
     scrub->sequence = 0;
     scrub->cursor.valid = false;
@@ -157,6 +161,11 @@ static enum dgraft_status find_batch(struct dgraft_storage *storage, struct dgra
         return DGRAFT_OK;
     }
 
+    if (scrub->hash == NULL && (scrub->hash = XXH3_createState()) == NULL) {
+        return failed(storage, -ENOMEM, why);
+    }
+
+    (void)XXH3_64bits_reset(scrub->hash);
     offset += at->valid ? at->batch.length : 0;
     for (at->valid = false; !at->valid; offset += at->batch.length) {
         const struct dgraft_place place = {storage->identity.store, scrub->sequence, offset};
@@ -213,6 +222,13 @@ static enum dgraft_status check_record(struct dgraft_storage *storage, uint64_t 
     }
     if (refusal != DGRAFT_ACCEPT) {
         return damaged(storage, at->offset, dgraft_refusal_text(refusal), why);
+    }
+
+    /* Damage can leave a record's CRC32C valid (batch_sums.h), so the batch's last record also checks its hash. */
+    (void)XXH3_64bits_update(scrub->hash, bytes, size);
+    if (size == left && dgraft_batch_has_hash(&at->batch) &&
+        XXH3_64bits_digest(scrub->hash) != at->batch.records_hash) {
+        return damaged(storage, at->batch.offset, dgraft_refusal_text(DGRAFT_REFUSAL_CHECKSUM), why);
     }
 
     at->offset += size;

@@ -1,5 +1,6 @@
 /* The writes of a start, after recovery has read the directory: makes log and snapshot consistent, writes again what
  * may not be durable, and marks the log's end. docs/log-format.md, "What a start writes", has the order. */
+#include "batch_sums.h"
 #include "min_max.h"
 #include "storage_private.h"
 
@@ -85,7 +86,6 @@ static enum dgraft_status rewrite_last(struct dgraft_storage *storage, struct dg
     struct dgraft_plan *plan = &recovery->last;
     char name[DGRAFT_SEGMENT_NAME_BYTES];
     const uint64_t size = plan->batch.length - DGRAFT_BATCH_HEADER_BYTES;
-    const uint32_t checksum = plan->batch.records_checksum;
 
     dgraft_segment_name(plan->sequence, name);
     uint8_t *bytes = malloc(size == 0 ? 1 : (size_t)size);
@@ -99,7 +99,7 @@ static enum dgraft_status rewrite_last(struct dgraft_storage *storage, struct dg
                                  : dgraft_disk_read(&storage->disk, file, bytes, (size_t)size,
                                                     plan->batch.offset + DGRAFT_BATCH_HEADER_BYTES);
     dgraft_disk_close(&storage->disk, file);
-    if (got < 0 || (uint64_t)got != size || dgraft_crc32c(0, bytes, (size_t)size) != checksum) {
+    if (got < 0 || (uint64_t)got != size || !dgraft_batch_matches(&plan->batch, bytes, (size_t)size)) {
         status = dgraft_why_errno(why, &storage->disk, "read", name, got < 0 ? got : -EIO);
     } else if (!dgraft_log_index_reserve(&storage->log, plan)) {
         status = dgraft_why_errno(why, &storage->disk, "read", name, -ENOMEM);

@@ -15,7 +15,7 @@ else()
     set(DGRAFT_LIBCRYPTO_LINKS)
 endif()
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|AMD64|amd64)$" AND CMAKE_SIZEOF_VOID_P EQUAL 8)
-    # The one file compiled for AVX2; digest.c asks the processor before it calls.
+    # digest.c asks the processor before it calls the file that is compiled for AVX2.
     set(DGRAFT_DIGEST_SOURCES digest/digest.c digest/digest_avx2.c)
     set_source_files_properties(digest/digest_avx2.c PROPERTIES COMPILE_OPTIONS -mavx2)
     set_source_files_properties(digest/digest.c PROPERTIES COMPILE_DEFINITIONS DGRAFT_DIGEST_AVX2)

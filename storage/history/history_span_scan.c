@@ -61,7 +61,7 @@ static bool read_batch(struct span_scan *span_scan, struct dgraft_scan *scan, ui
     } else {
         dgraft_span_scan_note_broken(span_scan, &batch);
         if (*error == 0) {
-            *error = dgraft_salvage_batch(scan, &batch, note_intact, span_scan);
+            *error = dgraft_salvage_batch(scan, &scanned, note_intact, span_scan);
         }
     }
 

@@ -173,9 +173,10 @@ static void show_good_records(struct dgraft_inspect_pass *pass, const char *path
 }
 
 /* Visits the records of a batch, as far as each leads to the next. */
-static int show_any_records(struct dgraft_inspect_pass *pass, const char *path, const struct dgraft_batch *batch)
+static int show_any_records(struct dgraft_inspect_pass *pass, const char *path, const struct dgraft_scanned *scanned)
 {
     const struct dgraft_inspect_visitor *visitor = pass->visitor;
+    const struct dgraft_batch *batch = &scanned->batch;
     uint64_t end = batch->length > pass->scan.window.file_bytes - batch->offset ? pass->scan.window.file_bytes
                                                                                 : batch->offset + batch->length;
     uint64_t at = batch->offset + DGRAFT_BATCH_HEADER_BYTES;
@@ -187,6 +188,10 @@ static int show_any_records(struct dgraft_inspect_pass *pass, const char *path, 
         const int error = dgraft_scan_record(&pass->scan, at, end, &record, &size, &refusal);
         if (error != 0) {
             return error;
+        }
+        if (scanned->fools_crc && refusal == DGRAFT_ACCEPT) {
+            refusal = DGRAFT_REFUSAL_CHECKSUM;
+            record.payload = NULL;
         }
         pass->summary->records++;
         if (visitor->record != NULL) {
@@ -216,7 +221,8 @@ static int show_records(struct dgraft_inspect_pass *pass, const char *path, cons
         }
         return error;
     }
-    return scanned->header_good && batch->length >= DGRAFT_BATCH_HEADER_BYTES ? show_any_records(pass, path, batch) : 0;
+    return scanned->header_good && batch->length >= DGRAFT_BATCH_HEADER_BYTES ? show_any_records(pass, path, scanned)
+                                                                              : 0;
 }
 
 /* Adds a good batch of the log to the summary. */

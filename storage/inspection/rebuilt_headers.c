@@ -1,6 +1,7 @@
 /* Shows good headers in place of damaged ones (rebuilt_headers.h). */
 #include "rebuilt_headers.h"
 
+#include "batch_sums.h"
 #include "disk_format.h"
 #include "file_names.h"
 #include "full_io.h"
@@ -86,7 +87,8 @@ bool dgraft_header_rebuild(struct dgraft_disk *disk, int file, const struct dgra
                                              .first_batch = first.number,
                                              .follows = first.previous != 0 ? find_follows(disk, place, &first) : 0,
                                              .chain = first.previous,
-                                             .first = first.first};
+                                             .first = first.first,
+                                             .version = dgraft_batch_has_hash(&first) ? DGRAFT_SEGMENT_VERSION : 1};
     return true;
 }
 

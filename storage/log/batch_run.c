@@ -2,6 +2,7 @@
  * newest one. */
 #include "batch_run.h"
 
+#include "batch_sums.h"
 #include "crc32c_short.h"
 #include "disk_format.h"
 #include "min_max.h"
@@ -30,8 +31,7 @@ static inline bool only_appends(const uint8_t *header, const struct expected *ne
            dgraft_get_u64(header + BATCH_AT_COMMIT) <= keep + count &&
            dgraft_get_u64(header + BATCH_AT_MEMBERSHIP) <= keep + count &&
            dgraft_get_u64(header + BATCH_AT_SAVES) == first->saves &&
-           dgraft_get_u64(header + BATCH_AT_TERM) == first->term &&
-           (dgraft_get_u64(header + BATCH_AT_PADDING) | dgraft_get_u64(header + BATCH_AT_PADDING + 8)) == 0;
+           dgraft_get_u64(header + BATCH_AT_TERM) == first->term && dgraft_get_u64(header + BATCH_AT_PADDING) == 0;
 }
 
 static inline uint32_t header_checksum(const struct dgraft_scan *scan, const uint8_t *header, uint64_t offset)
@@ -41,6 +41,16 @@ static inline uint32_t header_checksum(const struct dgraft_scan *scan, const uin
     memcpy(place, numbers, sizeof place);
     return crc32c_after(crc32c_of(place, sizeof place), header + BATCH_AT_LENGTH,
                         DGRAFT_BATCH_HEADER_BYTES - BATCH_AT_LENGTH);
+}
+
+/* As dgraft_batch_matches, for a header that is not decoded. */
+static inline bool records_match(const uint8_t *header, const uint8_t *records, size_t size)
+{
+    const uint64_t hash = dgraft_get_u64(header + BATCH_AT_RECORDS_HASH);
+    if (hash != 0) {
+        return dgraft_records_hash(records, size) == hash;
+    }
+    return crc32c_of(records, size) == dgraft_get_u32(header + BATCH_AT_RECORDS_CHECKSUM);
 }
 
 /* Reads the next batch. If it is ordinary and in the window, moves `next` past it and returns its header; otherwise
@@ -66,8 +76,7 @@ static inline const uint8_t *read_ordinary(const struct dgraft_scan *scan, const
     const uint32_t count = dgraft_get_u32(header + BATCH_AT_COUNT);
     const dgraft_term term = next->last.term;
     size_t passed = 0;
-    if (header_checksum(scan, header, next->offset) != checksum ||
-        crc32c_of(records, size) != dgraft_get_u32(header + BATCH_AT_RECORDS_CHECKSUM) ||
+    if (header_checksum(scan, header, next->offset) != checksum || !records_match(header, records, size) ||
         !only_appends(header, next, first) ||
         dgraft_record_pass_covered(records, size, count, &next->last, &passed) != count || passed != size ||
         next->last.term != term) {

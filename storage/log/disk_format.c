@@ -1,6 +1,8 @@
 /* Encodes and decodes the blocks and headers of a directory's files (disk_format.h). */
 #include "disk_format.h"
 
+#include "min_max.h"
+
 #include <endian.h>
 #include <string.h>
 #include <xxhash.h>
@@ -177,17 +179,21 @@ void dgraft_segment_encode(const struct dgraft_segment_header *header, uint8_t o
     dgraft_put_u32(out + 76, header->identity.group);
     put_name(out + 80, &header->identity);
     dgraft_put_u64(out + 144, header->made_bytes);
-    block_finish(segment_magic, DGRAFT_FORMAT_VERSION, out);
+    block_finish(segment_magic, (uint16_t)dgraft_max(header->version, 1), out);
 }
 
 void dgraft_segment_decode(const uint8_t *bytes, size_t size, struct dgraft_segment_header *out)
 {
     memset(out, 0, sizeof *out);
-    out->refusal = block_check(bytes, size, segment_magic, DGRAFT_FORMAT_VERSION, SEGMENT_USED_BYTES);
+    out->refusal = block_check(bytes, size, segment_magic, DGRAFT_SEGMENT_VERSION, SEGMENT_USED_BYTES);
+    if (out->refusal == DGRAFT_REFUSAL_VERSION) {
+        out->refusal = block_check(bytes, size, segment_magic, 1, SEGMENT_USED_BYTES);
+    }
     if (out->refusal != DGRAFT_ACCEPT) {
         return;
     }
 
+    out->version = dgraft_get_u16(bytes + 4);
     out->sequence = dgraft_get_u64(bytes + 16);
     out->first_batch = dgraft_get_u64(bytes + 24);
     out->follows = dgraft_get_u64(bytes + 32);
@@ -219,13 +225,13 @@ void dgraft_snapshot_encode(const struct dgraft_snapshot_header *header, uint8_t
     dgraft_put_u32(out + 68, header->identity.group);
     put_name(out + 72, &header->identity);
     dgraft_put_u32(out + 136, header->chunk_bytes);
-    block_finish(snapshot_magic, DGRAFT_FORMAT_VERSION, out);
+    block_finish(snapshot_magic, DGRAFT_SNAPSHOT_VERSION, out);
 }
 
 void dgraft_snapshot_decode(const uint8_t *bytes, size_t size, struct dgraft_snapshot_header *out)
 {
     memset(out, 0, sizeof *out);
-    out->refusal = block_check(bytes, size, snapshot_magic, DGRAFT_FORMAT_VERSION, SNAPSHOT_USED_BYTES);
+    out->refusal = block_check(bytes, size, snapshot_magic, DGRAFT_SNAPSHOT_VERSION, SNAPSHOT_USED_BYTES);
     if (out->refusal != DGRAFT_ACCEPT) {
         return;
     }
@@ -290,6 +296,7 @@ void dgraft_batch_encode(struct dgraft_batch *batch, const struct dgraft_place *
     dgraft_put_u64(out + BATCH_AT_WALL_CLOCK, batch->wall_clock_ns);
     dgraft_put_u64(out + BATCH_AT_SAVES, batch->saves);
     dgraft_put_u64(out + BATCH_AT_TERM, batch->term);
+    dgraft_put_u64(out + BATCH_AT_RECORDS_HASH, batch->records_hash);
     batch->checksum = batch_checksum(out, place);
     dgraft_put_u32(out + BATCH_AT_CHECKSUM, batch->checksum);
 }
@@ -335,6 +342,7 @@ enum dgraft_refusal dgraft_batch_decode(const uint8_t bytes[DGRAFT_BATCH_HEADER_
     out->term = dgraft_get_u64(bytes + BATCH_AT_TERM);
     out->restart = dgraft_get_u32(bytes + BATCH_AT_KIND) == 1;
     out->mends = dgraft_get_u32(bytes + BATCH_AT_KIND) == 2;
-    const bool padded = (dgraft_get_u64(bytes + BATCH_AT_PADDING) | dgraft_get_u64(bytes + BATCH_AT_PADDING + 8)) == 0;
+    out->records_hash = dgraft_get_u64(bytes + BATCH_AT_RECORDS_HASH);
+    const bool padded = dgraft_get_u64(bytes + BATCH_AT_PADDING) == 0;
     return dgraft_get_u32(bytes + BATCH_AT_KIND) <= 2 && padded ? DGRAFT_ACCEPT : DGRAFT_REFUSAL_VERSION;
 }

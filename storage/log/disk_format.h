@@ -12,7 +12,8 @@
 #define DGRAFT_STATE_SLOTS        4u
 #define DGRAFT_STATE_BYTES        (DGRAFT_STATE_SLOTS * DGRAFT_BLOCK_BYTES)
 #define DGRAFT_BATCH_HEADER_BYTES 128u
-#define DGRAFT_FORMAT_VERSION     1u
+#define DGRAFT_SNAPSHOT_VERSION   1u
+#define DGRAFT_SEGMENT_VERSION    2u /* the version that is written; version 1 is read, too */
 #define DGRAFT_STATE_VERSION      5u /* the newest version; each slot is written in the oldest one that can hold it */
 
 #define DGRAFT_BATCH_MAGIC UINT32_C(0x74626764) /* "dgbt" */
@@ -35,7 +36,8 @@ enum {
     BATCH_AT_WALL_CLOCK = 88,
     BATCH_AT_SAVES = 96,
     BATCH_AT_TERM = 104,
-    BATCH_AT_PADDING = 112
+    BATCH_AT_RECORDS_HASH = 112,
+    BATCH_AT_PADDING = 120
 };
 
 /* Rounds an offset or a size up to whole blocks. */
@@ -62,7 +64,7 @@ uint32_t dgraft_slot_of_version(uint64_t version);
 /* `made_bytes` of a placeholder: the header of a prepared segment that is not used yet. No segment has this size. */
 #define DGRAFT_PLACEHOLDER_BYTES 1u
 
-/* header->refusal and file_bytes are not written; a decoder sets refusal. */
+/* header->refusal and file_bytes are not written; a decoder sets refusal. A `version` of 0 is written as 1. */
 void dgraft_segment_encode(const struct dgraft_segment_header *header, uint8_t out[DGRAFT_BLOCK_BYTES]);
 void dgraft_segment_decode(const uint8_t *bytes, size_t size, struct dgraft_segment_header *out);
 

@@ -1,15 +1,21 @@
 /* Reads segments and checks their headers, batches and records (segment_scan.h). */
 #include "segment_scan.h"
 
+#include "batch_sums.h"
 #include "min_max.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
+#define XXH_STATIC_LINKING_ONLY /* declares the state's type, so that it can be on the stack */
+#include <xxhash.h>
+
 enum { STEP_BYTES = 65536 };
 
 enum { LINE_BYTES = 64 };
+
+enum { RECORD_AT_INDEX = 8, RECORD_AT_TERM = 16, RECORD_AT_HEADER_CHECKSUM = 36 }; /* see record.h */
 
 void dgraft_window_init(struct dgraft_window *window, struct dgraft_disk *disk, size_t read_ahead)
 {
@@ -305,23 +311,28 @@ enum dgraft_refusal dgraft_scan_fields(const struct dgraft_batch *batch)
     return DGRAFT_ACCEPT;
 }
 
-/* Computes the checksum over all records of a batch, as they are in the file. */
-static int body_checksum(struct dgraft_scan *scan, const struct dgraft_batch *batch, uint32_t *out)
+/* Computes both sums over all records of a batch, as they are in the file, a step at a time. */
+static int sum_in_steps(struct dgraft_scan *scan, const struct dgraft_batch *batch, uint32_t *checksum, uint64_t *hash)
 {
     const uint64_t end = batch->offset + batch->length;
     uint64_t at = batch->offset + DGRAFT_BATCH_HEADER_BYTES;
+    XXH3_state_t state;
     int error = 0;
 
-    *out = 0;
+    *checksum = 0;
+    (void)XXH3_64bits_reset(&state);
     while (at < end) {
         const size_t size = dgraft_min(end - at, STEP_BYTES);
         const uint8_t *bytes = dgraft_window_view(&scan->window, at, size, &error);
         if (bytes == NULL) {
             return error != 0 ? error : -EIO;
         }
-        *out = dgraft_crc32c(*out, bytes, size);
+        *checksum = dgraft_crc32c(*checksum, bytes, size);
+        (void)XXH3_64bits_update(&state, bytes, size);
         at += size;
     }
+
+    *hash = XXH3_64bits_digest(&state);
     return 0;
 }
 
@@ -363,10 +374,22 @@ static bool is_newer(enum dgraft_refusal refusal, const uint8_t *bytes)
     return refusal == DGRAFT_REFUSAL_TYPE || (dgraft_record_flags(bytes) & ~DGRAFT_RECORD_IN_SESSION) != 0;
 }
 
-/* Checks the record after `last`, and notes in the batch if it is refused. */
-static int walk_record(struct dgraft_scan *scan, struct dgraft_batch *batch, uint64_t *at, struct dgraft_position *last,
-                       struct dgraft_entry *entry)
+/* Returns whether the place of the record after `last` holds what was there before the batch: zeros, or the intact
+ * header of an entry that cannot follow. A lost sector explains that, but a flipped bit or a newer version does not. */
+static bool is_left_over(const uint8_t *header, struct dgraft_position last)
 {
+    if (dgraft_get_u32(header + RECORD_AT_HEADER_CHECKSUM) != dgraft_record_header_checksum(header)) {
+        return dgraft_all_zero(header, DGRAFT_RECORD_HEADER_BYTES);
+    }
+    return dgraft_get_u64(header + RECORD_AT_INDEX) != last.index + 1 ||
+           dgraft_get_u64(header + RECORD_AT_TERM) < last.term;
+}
+
+/* Checks the record after `last`, and notes in the batch if it is refused. */
+static int walk_record(struct dgraft_scan *scan, struct dgraft_scanned *scanned, uint64_t *at,
+                       struct dgraft_position *last, struct dgraft_entry *entry)
+{
+    struct dgraft_batch *batch = &scanned->batch;
     const uint64_t end = batch->offset + batch->length;
     size_t size = 0;
     int error = 0;
@@ -374,6 +397,13 @@ static int walk_record(struct dgraft_scan *scan, struct dgraft_batch *batch, uin
     if (bytes == NULL) {
         batch->refusal = DGRAFT_REFUSAL_COUNT;
         return error;
+    }
+
+    /* Only the hash tells a torn batch from a whole one. Without it, the records may still give the tear away. */
+    if (!dgraft_batch_has_hash(batch) && is_left_over(bytes, *last)) {
+        batch->refusal = DGRAFT_REFUSAL_ORDER;
+        scanned->fools_crc = true;
+        return 0;
     }
 
     batch->refusal = scan->records == DGRAFT_RECORDS_SUMMED ? dgraft_record_check(bytes, size, entry, &size)
@@ -393,8 +423,9 @@ static int walk_record(struct dgraft_scan *scan, struct dgraft_batch *batch, uin
 }
 
 /* Reads the records of a batch whose checksum is correct. */
-static int walk_records(struct dgraft_scan *scan, struct dgraft_batch *batch, struct dgraft_plan *plan)
+static int walk_records(struct dgraft_scan *scan, struct dgraft_scanned *scanned, struct dgraft_plan *plan)
 {
+    struct dgraft_batch *batch = &scanned->batch;
     const uint64_t end = batch->offset + batch->length;
     const dgraft_index behind = batch->first + batch->count;
     struct dgraft_position last = {batch->first - 1, 0};
@@ -406,7 +437,7 @@ static int walk_records(struct dgraft_scan *scan, struct dgraft_batch *batch, st
             walk_commands(&scan->window, &at, end, behind - entry.index, &last) > 0) {
             entry.term = last.term;
         } else {
-            const int error = walk_record(scan, batch, &at, &last, &entry);
+            const int error = walk_record(scan, scanned, &at, &last, &entry);
             if (error != 0 || batch->refusal != DGRAFT_ACCEPT) {
                 return error;
             }
@@ -436,20 +467,50 @@ static int look_behind(struct dgraft_scan *scan, uint64_t offset, struct dgraft_
     return error;
 }
 
-/* A batch is read twice, so this keeps all of it in memory if it may. After a large batch only the next header is read
- * ahead: a part of the next batch would have to be read again. */
-static int load_batch(struct dgraft_scan *scan, const struct dgraft_batch *batch)
+/* A batch is read twice, so this keeps all of it in memory if it may, and returns a view of it. After a large batch only
+ * the next header is read ahead: a part of the next batch would have to be read again. */
+static const uint8_t *load_batch(struct dgraft_scan *scan, const struct dgraft_batch *batch, int *error)
 {
     const size_t read_ahead = scan->window.read_ahead;
-    int error = 0;
+    const uint8_t *bytes = NULL;
     if (batch->length >= STEP_BYTES / 2 && batch->length <= scan->whole_bytes) {
         scan->window.read_ahead = (size_t)batch->length + DGRAFT_BATCH_HEADER_BYTES;
     }
     if (batch->length <= scan->window.read_ahead) {
-        (void)dgraft_window_view(&scan->window, batch->offset, (size_t)batch->length, &error);
+        bytes = dgraft_window_view(&scan->window, batch->offset, (size_t)batch->length, error);
     }
     scan->window.read_ahead = read_ahead;
-    return error;
+    return bytes;
+}
+
+/* Compares a batch's records with the sums in its header, and notes in the batch if they differ. */
+static int compare_sums(struct dgraft_scan *scan, struct dgraft_scanned *scanned)
+{
+    struct dgraft_batch *batch = &scanned->batch;
+    int error = 0;
+    const uint8_t *bytes = load_batch(scan, batch, &error);
+    if (error != 0) {
+        return error;
+    }
+    if (bytes != NULL && dgraft_batch_matches(batch, bytes + DGRAFT_BATCH_HEADER_BYTES,
+                                              (size_t)batch->length - DGRAFT_BATCH_HEADER_BYTES)) {
+        return 0;
+    }
+
+    /* The batch is broken, or too large for the window. */
+    uint32_t checksum;
+    uint64_t hash;
+    error = sum_in_steps(scan, batch, &checksum, &hash);
+    if (error != 0) {
+        return error;
+    }
+
+    const bool crc_matches = checksum == batch->records_checksum;
+    if (dgraft_batch_has_hash(batch) ? hash != batch->records_hash : !crc_matches) {
+        batch->refusal = DGRAFT_REFUSAL_CHECKSUM;
+        scanned->fools_crc = crc_matches;
+    }
+    return 0;
 }
 
 int dgraft_scan_batch(struct dgraft_scan *scan, uint64_t offset, struct dgraft_scanned *out, struct dgraft_plan *plan)
@@ -460,6 +521,7 @@ int dgraft_scan_batch(struct dgraft_scan *scan, uint64_t offset, struct dgraft_s
 
     out->header_good = false;
     out->behind = false;
+    out->fools_crc = false;
     out->look = DGRAFT_LOOK_BROKEN;
     const uint8_t *bytes = dgraft_window_view(&scan->window, offset, DGRAFT_BATCH_HEADER_BYTES, &error);
     if (bytes == NULL) {
@@ -494,24 +556,18 @@ int dgraft_scan_batch(struct dgraft_scan *scan, uint64_t offset, struct dgraft_s
 
     /* Compare the checksum before parsing the records, or a torn batch would look WRONG and recovery would refuse
      * it. */
-    error = load_batch(scan, batch);
-    uint32_t checksum = 0;
-    if (error == 0) {
-        error = body_checksum(scan, batch, &checksum);
-    }
-    if (error != 0) {
+    error = compare_sums(scan, out);
+    if (error != 0 || batch->refusal != DGRAFT_ACCEPT) {
         return error;
-    }
-    if (checksum != batch->records_checksum) {
-        batch->refusal = DGRAFT_REFUSAL_CHECKSUM;
-        return 0;
     }
     if (plan != NULL) {
         dgraft_plan_read(plan, batch, scan->sequence);
     }
 
-    error = walk_records(scan, batch, plan);
-    out->look = batch->refusal == DGRAFT_ACCEPT ? DGRAFT_LOOK_GOOD : DGRAFT_LOOK_WRONG;
+    error = walk_records(scan, out, plan);
+    if (!out->fools_crc) {
+        out->look = batch->refusal == DGRAFT_ACCEPT ? DGRAFT_LOOK_GOOD : DGRAFT_LOOK_WRONG;
+    }
     return error;
 }
 

@@ -84,6 +84,8 @@ struct dgraft_scanned {
     struct dgraft_batch batch; /* its `refusal` says why it is not good */
     bool header_good;          /* the fields of `batch` are reliable */
     bool behind;               /* `look` is NOTHING, but other bytes follow: those of an earlier use, or damage */
+    /* `look` is BROKEN although the records have the right CRC32C. Their own CRC32Cs then prove nothing either. */
+    bool fools_crc;
     enum dgraft_batch_look look;
 };
 

@@ -113,7 +113,7 @@ struct dgraft_scan;
 typedef bool dgraft_salvage_found(void *context, const struct dgraft_salvage *salvage);
 
 /* Reports each range of intact records in a broken batch whose header is good. Returns 0 or a negative errno. */
-int dgraft_salvage_batch(struct dgraft_scan *scan, const struct dgraft_batch *batch, dgraft_salvage_found *found,
+int dgraft_salvage_batch(struct dgraft_scan *scan, const struct dgraft_scanned *scanned, dgraft_salvage_found *found,
                          void *context);
 
 #endif

@@ -59,9 +59,14 @@ static bool salvage_add(void *context, const struct dgraft_salvage *salvage)
     return true;
 }
 
-int dgraft_salvage_batch(struct dgraft_scan *scan, const struct dgraft_batch *batch, dgraft_salvage_found *found,
+int dgraft_salvage_batch(struct dgraft_scan *scan, const struct dgraft_scanned *scanned, dgraft_salvage_found *found,
                          void *context)
 {
+    if (scanned->fools_crc) {
+        return 0;
+    }
+
+    const struct dgraft_batch *batch = &scanned->batch;
     const uint64_t left = scan->window.file_bytes - batch->offset;
     const uint64_t end = batch->offset + dgraft_min(batch->length, left);
     uint64_t at = batch->offset + DGRAFT_BATCH_HEADER_BYTES;
@@ -338,7 +343,7 @@ static enum dgraft_status pass_batch(struct dgraft_pass *pass, uint64_t *offset,
 
     const bool fits = batch->length <= pass->scan.window.file_bytes - *offset;
     pass->gap = (struct dgraft_gap){.open = true, .batch = *batch, .salvage_count = pass->out->salvage_count};
-    const int error = dgraft_salvage_batch(&pass->scan, batch, salvage_add, pass->out);
+    const int error = dgraft_salvage_batch(&pass->scan, &pass->scanned, salvage_add, pass->out);
     pass->number = batch->number;
     pass->chain = batch->checksum;
     pass->out->saves = batch->saves;

@@ -61,6 +61,9 @@ void storage_input_fix(uint8_t *bytes, size_t size, uint64_t store, uint64_t seq
             const size_t records_size = (size_t)length - DGRAFT_BATCH_HEADER_BYTES;
             fix_records(records, records_size, dgraft_get_u32(header + 48));
             dgraft_put_u32(header + 28, dgraft_crc32c(0, records, records_size));
+            if (dgraft_get_u64(header + BATCH_AT_RECORDS_HASH) != 0) { /* otherwise it is a batch of version 1 */
+                dgraft_put_u64(header + BATCH_AT_RECORDS_HASH, XXH3_64bits(records, records_size));
+            }
         }
         dgraft_put_u32(header + 24, chain);
         uint8_t where[24];

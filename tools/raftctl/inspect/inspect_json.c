@@ -66,6 +66,7 @@ static void on_segment(void *context, const char *path, const struct dgraft_segm
         output_set_number(object, "follows", header->follows);
         output_set_number(object, "chain", header->chain);
         output_set_number(object, "first", header->first);
+        output_set_number(object, "format_version", header->version);
     }
     inspect_object_print(view->stream, object);
 }
@@ -113,6 +114,8 @@ void inspect_json_batch(FILE *stream, const char *path, const struct dgraft_batc
         output_set_number(object, "state_version", batch->saves);
         output_set_number(object, "state_term", batch->term);
         json_object_set_new(object, "mends", json_boolean(batch->mends));
+        json_object_set_new(object, "records_hash",
+                            batch->records_hash != 0 ? output_id(batch->records_hash) : json_null());
     }
     inspect_object_print(stream, object);
 }
