@@ -4,10 +4,10 @@ set(storage_fuzz_includes ${DGRAFT_STORAGE_FOLDERS} "${PROJECT_SOURCE_DIR}/tests
 dgraft_fuzzer(batch INPUT_BYTES_MAX 4096 COVERS "batches in a log segment"
               SOURCES targets/fuzz_batch.c RIG ${storage_fuzz_rig}
               LINKS dgraft::storage INCLUDES ${storage_fuzz_includes})
-dgraft_fuzzer(inspect INPUT_BYTES_MAX 1536 COVERS "inspection of a damaged data directory and of its single files"
+dgraft_fuzzer(inspect INPUT_BYTES_MAX 1792 COVERS "inspection of a damaged data directory and of its single files"
               SOURCES targets/fuzz_inspect.c RIG ${storage_fuzz_rig}
               LINKS dgraft::storage INCLUDES ${storage_fuzz_includes})
-dgraft_fuzzer(recovery INPUT_BYTES_MAX 1536 COVERS "opening and recovering a damaged data directory"
+dgraft_fuzzer(recovery INPUT_BYTES_MAX 1792 COVERS "opening and recovering a damaged data directory"
               SOURCES targets/fuzz_recovery.c RIG ${storage_fuzz_rig}
               LINKS dgraft::storage INCLUDES ${storage_fuzz_includes})
 dgraft_fuzzer(state INPUT_BYTES_MAX 656 COVERS "the state file with the term and the vote"

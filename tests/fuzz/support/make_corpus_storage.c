@@ -5,11 +5,13 @@
 #include "storage_scenes.h"
 
 #include "disk_format.h"
+#include "storage_rig.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+static const char *const directory_targets[] = {"recovery", "inspect", "report"};
 static const char *top;
 
 static FILE *create(const char *target, const char *name)
@@ -68,26 +70,62 @@ static void put_text(void)
     (void)fclose(out);
 }
 
+static void put_files(FILE *out, struct memory_fs *memory)
+{
+    for (int file = 0; file < STORAGE_INPUT_FILES; file++) {
+        char path[64];
+        uint64_t size;
+        storage_input_path(file, path);
+        const uint8_t *bytes = memory_fs_bytes(memory, path, &size);
+        if (bytes != NULL) {
+            put_patches(out, file, bytes, (size_t)size);
+        }
+    }
+}
+
+/* Writes a directory's second segment as a seed of batch. */
+static void put_batches(struct memory_fs *memory, const char *name)
+{
+    uint64_t size;
+    const uint8_t *segment = memory_fs_bytes(memory, "node/log-0000000000000002", &size);
+    if (segment != NULL) {
+        while (size > DGRAFT_BLOCK_BYTES + 8 && segment[size - 1] == 0) {
+            size--;
+        }
+        FILE *out = create("batch", name);
+        (void)fputc(1, out);
+        (void)fwrite(segment + DGRAFT_BLOCK_BYTES, 1, (size_t)size - DGRAFT_BLOCK_BYTES, out);
+        (void)fclose(out);
+    }
+}
+
+/* Writes a directory with segments of version 1, as patches. */
+static void put_version_1(const struct memory_fs *original)
+{
+    struct memory_fs *memory = memory_fs_copy(original);
+    rig_rewrite_as_version_1(memory);
+    for (size_t i = 0; i < 3; i++) {
+        FILE *out = create(directory_targets[i], "version-1");
+        (void)fputc(STORAGE_INPUT_FIX, out);
+        put_files(out, memory);
+        (void)fclose(out);
+    }
+    put_batches(memory, "version-1");
+    memory_fs_free(memory);
+}
+
 /* Writes the number of one directory as a seed of what works on directories, its state as one of state, its second
  * segment as one of batch. The first two directories are written as patches too: what is built from nothing. */
 static void put_seed(void *context, struct memory_fs *memory, const char *name)
 {
-    static const char *const targets[] = {"recovery", "inspect", "report"};
     int *number = context;
     for (size_t i = 0; i < 3; i++) {
-        FILE *out = create(targets[i], name);
+        FILE *out = create(directory_targets[i], name);
         const int fix = i == 0 || *number % 2 == 0 ? STORAGE_INPUT_FIX : 0;
         (void)fputc(*number < 2 ? fix : fix | STORAGE_INPUT_SCENE, out);
-        for (int file = 0; *number < 2 && file < STORAGE_INPUT_FILES; file++) {
-            char path[64];
-            uint64_t size;
-            storage_input_path(file, path);
-            const uint8_t *bytes = memory_fs_bytes(memory, path, &size);
-            if (bytes != NULL) {
-                put_patches(out, file, bytes, (size_t)size);
-            }
-        }
-        if (*number >= 2) {
+        if (*number < 2) {
+            put_files(out, memory);
+        } else {
             (void)fputc(*number, out);
         }
         (void)fclose(out);
@@ -100,15 +138,9 @@ static void put_seed(void *context, struct memory_fs *memory, const char *name)
         (void)fwrite(state + i * DGRAFT_BLOCK_BYTES, 1, 160, out);
     }
     (void)fclose(out);
-    const uint8_t *segment = memory_fs_bytes(memory, "node/log-0000000000000002", &size);
-    if (segment != NULL) {
-        while (size > DGRAFT_BLOCK_BYTES + 8 && segment[size - 1] == 0) {
-            size--;
-        }
-        out = create("batch", name);
-        (void)fputc(1, out);
-        (void)fwrite(segment + DGRAFT_BLOCK_BYTES, 1, (size_t)size - DGRAFT_BLOCK_BYTES, out);
-        (void)fclose(out);
+    put_batches(memory, name);
+    if (strcmp(name, "written-0") == 0) {
+        put_version_1(memory);
     }
     (*number)++;
 }

@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -25,6 +26,11 @@ static void check_good(const uint8_t *bytes, size_t size, const struct dgraft_sc
     must(batch.refusal == DGRAFT_ACCEPT && batch.length <= size - batch.offset);
     dgraft_batch_encode(&batch, &place, again);
     must(memcmp(again, bytes + batch.offset, sizeof again) == 0);
+
+    const uint8_t *records = bytes + batch.offset + sizeof again;
+    const size_t records_bytes = (size_t)batch.length - sizeof again;
+    must(batch.records_hash != 0 ? batch.records_hash == XXH3_64bits(records, records_bytes)
+                                 : batch.records_checksum == dgraft_crc32c(0, records, records_bytes));
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

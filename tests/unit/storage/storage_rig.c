@@ -1,5 +1,7 @@
 #include "storage_rig.h"
 
+#include "disk_format.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -41,6 +43,40 @@ enum dgraft_status rig_format(struct dgraft_fs *fs, struct rig_log *log, struct 
     log->term = 1;
     const struct iovec piece = {bytes, frame(log, 1, bytes)};
     return dgraft_storage_format(fs, "node", &rig_identity, &piece, 1, why);
+}
+
+void rig_rewrite_as_version_1(struct memory_fs *memory)
+{
+    uint32_t checksums[RIG_ENTRIES_MAX] = {0}; /* by the number of the batch */
+    for (uint64_t sequence = 1;; sequence++) {
+        char path[MEMORY_PATH_BYTES] = "node/";
+        struct dgraft_segment_header header;
+        struct dgraft_batch batch;
+        uint64_t size;
+        dgraft_segment_name(sequence, path + strlen(path));
+        uint8_t *bytes = memory_fs_bytes(memory, path, &size);
+        if (bytes == NULL) {
+            return;
+        }
+        dgraft_segment_decode(bytes, (size_t)size, &header);
+        if (header.refusal != DGRAFT_ACCEPT) {
+            continue;
+        }
+
+        header.version = 1;
+        header.chain = checksums[header.follows % RIG_ENTRIES_MAX];
+        dgraft_segment_encode(&header, bytes);
+        uint32_t chain = header.chain;
+        for (struct dgraft_place place = {rig_identity.store, sequence, DGRAFT_BLOCK_BYTES};
+             place.offset + DGRAFT_BATCH_HEADER_BYTES <= size &&
+             dgraft_batch_decode(bytes + place.offset, &place, &batch) == DGRAFT_ACCEPT;
+             place.offset += batch.length) {
+            batch.records_hash = 0;
+            batch.previous = chain;
+            dgraft_batch_encode(&batch, &place, bytes + place.offset);
+            chain = checksums[batch.number % RIG_ENTRIES_MAX] = batch.checksum;
+        }
+    }
 }
 
 /* What a snapshot, its installation, or forgetting changes. */

@@ -48,6 +48,9 @@ extern const struct dgraft_identity rig_identity;
 /* Formats "node" with one membership entry. */
 enum dgraft_status rig_format(struct dgraft_fs *fs, struct rig_log *log, struct dgraft_why *why);
 
+/* Rewrites the segments of "node" as version 1 of their format has them. */
+void rig_rewrite_as_version_1(struct memory_fs *memory);
+
 /* Changes the oracle as a write would. */
 void rig_apply(struct rig_log *log, const struct rig_write *write);
 

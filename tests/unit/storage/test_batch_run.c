@@ -4,12 +4,14 @@
 
 #include <criterion/criterion.h>
 #include <string.h>
+#include <xxhash.h>
 
 enum { BATCHES = 8, CHANGED = 4, RECORDS = 2, RECORD_BYTES = 48, DISK_ID = 7, SEQUENCE = 3 };
 enum { BATCH_BYTES = DGRAFT_BATCH_HEADER_BYTES + RECORDS * RECORD_BYTES };
 
 static uint8_t file[(BATCHES + 1) * BATCH_BYTES];
 static struct dgraft_scan scan;
+static unsigned version = DGRAFT_SEGMENT_VERSION;
 
 static void write_records(uint8_t *at, dgraft_index first)
 {
@@ -33,6 +35,10 @@ static uint32_t seal(size_t offset)
     }
     dgraft_put_u32(header + 28,
                    dgraft_crc32c(0, header + DGRAFT_BATCH_HEADER_BYTES, BATCH_BYTES - DGRAFT_BATCH_HEADER_BYTES));
+    if (version > 1) {
+        dgraft_put_u64(header + BATCH_AT_RECORDS_HASH,
+                       XXH3_64bits(header + DGRAFT_BATCH_HEADER_BYTES, BATCH_BYTES - DGRAFT_BATCH_HEADER_BYTES));
+    }
     dgraft_put_u64(place, DISK_ID);
     dgraft_put_u64(place + 8, SEQUENCE);
     dgraft_put_u64(place + 16, offset);
@@ -124,17 +130,30 @@ Test(batch_runs, end_before_the_last_batch_and_within_their_limits)
 
 Test(batch_runs, end_before_any_damage)
 {
-    for (size_t bit = 0; bit < (size_t)8 * BATCH_BYTES; bit++) {
-        write_file(SIZE_MAX);
-        file[(size_t)CHANGED * BATCH_BYTES + bit / 8] ^= (uint8_t)(1u << bit % 8);
-        cr_assert_eq(check_run(65536, UINT64_MAX), CHANGED - 1, "bit %zu", bit);
+    for (version = 1; version <= DGRAFT_SEGMENT_VERSION; version++) {
+        for (size_t bit = 0; bit < (size_t)8 * BATCH_BYTES; bit++) {
+            write_file(SIZE_MAX);
+            file[(size_t)CHANGED * BATCH_BYTES + bit / 8] ^= (uint8_t)(1u << bit % 8);
+            cr_assert_eq(check_run(65536, UINT64_MAX), CHANGED - 1, "version %u, bit %zu", version, bit);
+        }
     }
+}
+
+Test(batch_runs, end_before_damage_that_keeps_the_crc)
+{
+    write_file(SIZE_MAX);
+    uint8_t *record = file + (size_t)CHANGED * BATCH_BYTES + DGRAFT_BATCH_HEADER_BYTES;
+    record[24] ^= 1; /* its time */
+    dgraft_put_u32(record + DGRAFT_RECORD_HEADER_BYTES - 4, dgraft_record_header_checksum(record));
+    cr_assert_eq(check_run(65536, UINT64_MAX), CHANGED - 1);
 }
 
 Test(batch_runs, hold_only_what_is_accepted_batch_by_batch_whatever_a_field_says)
 {
-    for (size_t bit = 0; bit < (size_t)8 * BATCH_BYTES; bit++) {
-        write_file(bit);
-        cr_assert_geq(check_run(65536, UINT64_MAX), CHANGED - 1, "bit %zu", bit);
+    for (version = 1; version <= DGRAFT_SEGMENT_VERSION; version++) {
+        for (size_t bit = 0; bit < (size_t)8 * BATCH_BYTES; bit++) {
+            write_file(bit);
+            cr_assert_geq(check_run(65536, UINT64_MAX), CHANGED - 1, "version %u, bit %zu", version, bit);
+        }
     }
 }

@@ -292,7 +292,7 @@ Test(disk_format, a_newer_version_is_told_from_damage)
     struct dgraft_segment_header header;
     struct dgraft_state_slot slot;
     expect_segment(bytes);
-    put(bytes + 4, 2, 2);
+    put(bytes + 4, DGRAFT_SEGMENT_VERSION + 1, 2);
     put(bytes + 8, 0, 8);
     put(bytes + 8, XXH3_64bits(bytes, sizeof bytes), 8);
     dgraft_segment_decode(bytes, sizeof bytes, &header);

@@ -116,6 +116,7 @@ static void sum_batch(uint64_t offset)
     const uint64_t sequence = strtoull(strrchr(batch_path, '-') + 1, NULL, 10);
     const uint64_t place[3] = {htole64(rig_identity.store), htole64(sequence), htole64(offset)};
     dgraft_put_u32(bytes + 28, dgraft_crc32c(0, bytes + DGRAFT_BATCH_HEADER_BYTES, length - DGRAFT_BATCH_HEADER_BYTES));
+    dgraft_put_u64(bytes + 112, XXH3_64bits(bytes + DGRAFT_BATCH_HEADER_BYTES, length - DGRAFT_BATCH_HEADER_BYTES));
     const uint32_t begun = dgraft_crc32c(0, place, sizeof place);
     dgraft_put_u32(bytes + 4, dgraft_crc32c(begun, bytes + 8, DGRAFT_BATCH_HEADER_BYTES - 8));
 }
