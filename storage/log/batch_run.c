@@ -10,6 +10,11 @@
 #include <endian.h>
 #include <string.h>
 
+#define XXH_INLINE_ALL /* for a short batch, a call would cost as much as its hash */
+#include <xxhash.h>
+
+enum { SHORT_BYTES = 240 }; /* up to this size, XXH3 uses no vectors */
+
 /* What the next ordinary batch must continue. */
 struct expected {
     uint64_t offset;
@@ -48,7 +53,7 @@ static inline bool records_match(const uint8_t *header, const uint8_t *records, 
 {
     const uint64_t hash = dgraft_get_u64(header + BATCH_AT_RECORDS_HASH);
     if (hash != 0) {
-        return dgraft_records_hash(records, size) == hash;
+        return hash == (size <= SHORT_BYTES ? XXH3_64bits(records, size) : dgraft_records_hash(records, size));
     }
     return crc32c_of(records, size) == dgraft_get_u32(header + BATCH_AT_RECORDS_CHECKSUM);
 }
