@@ -30,6 +30,8 @@
 /* More batches than a segment can hold. */
 #define NUMBERS_SKIPPED (UINT64_C(1) << 32)
 
+enum { SECTOR_BYTES = 512 };
+
 void dgraft_salvage_clip(struct dgraft_recovery *recovery, dgraft_index keep)
 {
     size_t kept = 0;
@@ -59,6 +61,18 @@ static bool salvage_add(void *context, const struct dgraft_salvage *salvage)
     return true;
 }
 
+/* Finds out whether zeros reach from the last sector of the record that ends at `end` over the next record's header. The
+ * disk may have lost that sector, and zeros can have the CRC32C of the rows that were in it. */
+static int ends_in_lost_sector(struct dgraft_scan *scan, uint64_t end, bool *is_lost)
+{
+    const uint64_t sector = (end - 1) / SECTOR_BYTES * SECTOR_BYTES;
+    const size_t size = (size_t)(end - sector) + DGRAFT_RECORD_HEADER_BYTES;
+    int error = 0;
+    const uint8_t *bytes = dgraft_window_view(&scan->window, sector, size, &error);
+    *is_lost = bytes != NULL && dgraft_all_zero(bytes, size);
+    return error;
+}
+
 int dgraft_salvage_batch(struct dgraft_scan *scan, const struct dgraft_scanned *scanned, dgraft_salvage_found *found,
                          void *context)
 {
@@ -77,14 +91,18 @@ int dgraft_salvage_batch(struct dgraft_scan *scan, const struct dgraft_scanned *
         enum dgraft_refusal refusal = DGRAFT_REFUSAL_SHORT;
         size_t size = 0;
         const dgraft_index index = batch->first + i;
-        const int error = i == batch->count ? 0 : dgraft_scan_record(scan, at, end, &record, &size, &refusal);
+        bool is_lost = false;
+        int error = i == batch->count ? 0 : dgraft_scan_record(scan, at, end, &record, &size, &refusal);
+        if (error == 0 && refusal == DGRAFT_ACCEPT && at + size < end) {
+            error = ends_in_lost_sector(scan, at + size, &is_lost);
+        }
         if (error != 0) {
             return error;
         }
         if (size != 0 && record.entry.index != index) {
             size = 0;
         }
-        const bool whole = size != 0 && refusal == DGRAFT_ACCEPT;
+        const bool whole = size != 0 && refusal == DGRAFT_ACCEPT && !is_lost;
         if (whole && stretch.first == 0) {
             stretch = (struct dgraft_salvage){
                 .first = index, .sequence = scan->sequence, .batch = batch->offset, .offset = at};

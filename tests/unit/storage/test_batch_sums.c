@@ -238,6 +238,19 @@ Test(batch_sums, reveal_such_damage_to_an_acknowledged_batch_of_which_nothing_is
     }
 }
 
+Test(batch_sums, let_no_record_be_salvaged_that_ends_in_a_lost_sector, .fini = end)
+{
+    begin(FEW, ROWS_PLAIN);
+    append(FIRST + FEW, FEW, ROWS_PLAIN);
+    crash();
+    uint8_t *batch = batch_at(0);
+    const size_t last = (size_t)(record_at(batch, FEW - 1) - batch);
+    cr_assert_neq(last % MEMORY_SECTOR_BYTES, 0, "the sector begins in the payload before");
+    memset(batch + last - last % MEMORY_SECTOR_BYTES, 0, MEMORY_SECTOR_BYTES);
+    cr_assert_eq(open_storage(), DGRAFT_OK, "%s", why.text);
+    cr_assert(found.damage_count == 1 && found.damage[0].first == FIRST + FEW - 2);
+}
+
 Test(batch_sums, never_let_an_acknowledged_batch_of_version_1_count_as_torn, .fini = end)
 {
     begin(FEW, ROWS_PLAIN);
