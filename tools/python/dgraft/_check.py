@@ -143,7 +143,7 @@ def _run_workers(folder: Path, first_seed: int) -> Report:
             continue
         if _run_worker(folder, 'replay', first_seed):
             cause = (f'with PYTHONHASHSEED={hash_seed} instead of {first_seed}. The likely cause is the hash seed: '
-                     'sort each set before you iterate over it, and use hashlib or zlib instead of hash()')
+                     'sort each set before you iterate over it, and use hashlib instead of hash()')
         else:
             cause = 'in a new interpreter. The likely cause is random numbers, id(), or the clock'
         return replace(report, why=f'{report.why}, {cause}')

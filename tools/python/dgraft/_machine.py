@@ -45,8 +45,8 @@ class State(Protocol):
 
         def digest(self, version: int) -> int:
                         a hash of the state, of which 64 bits are used. Members compare it, and report a difference
-                        in the log and the status. Use hashlib or zlib: hash() differs between processes. An
-                        exception is logged, and counts as no digest
+                        in the log and the status. Use hashlib: hash() differs between processes, and a CRC misses
+                        changes to data that ends with its own CRC. An exception is logged, and counts as no digest
 
     For a state that is large or on a disk, inherit from Durable, Freezable, Streaming or Clearable. To serve
     processes that are not members, inherit from Accepting and Queryable.

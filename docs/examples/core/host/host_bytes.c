@@ -12,6 +12,26 @@ uint32_t checksum_of(const void *bytes, size_t size)
     return ~crc;
 }
 
+/* FNV-1a. */
+static uint32_t hash_of(const void *bytes, size_t size)
+{
+    uint32_t hash = UINT32_C(2166136261);
+    for (size_t i = 0; i < size; i++) {
+        hash = (hash ^ ((const uint8_t *)bytes)[i]) * UINT32_C(16777619);
+    }
+    return hash;
+}
+
+uint64_t digest_of(const void *bytes, size_t size)
+{
+    return (uint64_t)hash_of(bytes, size) << 32 | checksum_of(bytes, size);
+}
+
+bool has_digest(const void *bytes, size_t size, uint64_t digest)
+{
+    return digest == (digest > UINT32_MAX ? digest_of(bytes, size) : checksum_of(bytes, size));
+}
+
 void pass_bytes(struct cursor *cursor, void *bytes, size_t size)
 {
     uint8_t *value = bytes;
@@ -57,12 +77,22 @@ uint32_t pass_number(struct cursor *cursor, uint32_t value, uint32_t max)
     return passed;
 }
 
-void pass_checksum(struct cursor *cursor)
+static void pass_sum(struct cursor *cursor, uint32_t (*sum_of)(const void *bytes, size_t size))
 {
-    const uint32_t expected = checksum_of(cursor->out != NULL ? cursor->out : cursor->in, cursor->at);
+    const uint32_t expected = sum_of(cursor->out != NULL ? cursor->out : cursor->in, cursor->at);
     if (pass_number(cursor, expected, UINT32_MAX) != expected) {
         cursor->failed = true;
     }
+}
+
+void pass_checksum(struct cursor *cursor)
+{
+    pass_sum(cursor, checksum_of);
+}
+
+void pass_hash(struct cursor *cursor)
+{
+    pass_sum(cursor, hash_of);
 }
 
 void pass_position(struct cursor *cursor, struct dgraft_position *position)

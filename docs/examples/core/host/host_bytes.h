@@ -15,8 +15,13 @@ struct cursor {
     bool failed; /* the bytes ran out, or a number was beyond its limit */
 };
 
-/* Returns the CRC-32C of the bytes. */
+/* Returns the CRC-32C of the bytes. It detects damage, but not a torn write of the user's data: rows that end with their
+ * own CRC can replace each other, or zeros, without changing it. So commands and snapshots also get a hash. */
 uint32_t checksum_of(const void *bytes, size_t size);
+
+/* A snapshot's digest is a hash above the CRC. has_digest also accepts the CRC alone, as hosts before 0.9.0 wrote it. */
+uint64_t digest_of(const void *bytes, size_t size);
+bool has_digest(const void *bytes, size_t size, uint64_t digest);
 
 void pass_bytes(struct cursor *cursor, void *bytes, size_t size);
 void pass_u64(struct cursor *cursor, uint64_t *value);
@@ -25,8 +30,9 @@ void pass_u64(struct cursor *cursor, uint64_t *value);
  * the cursor fails, and the result is 0. */
 uint32_t pass_number(struct cursor *cursor, uint32_t value, uint32_t max);
 
-/* Writes or verifies the checksum of all bytes before it. */
+/* Writes or verifies the checksum, or the hash, of all bytes before it. */
 void pass_checksum(struct cursor *cursor);
+void pass_hash(struct cursor *cursor);
 
 void pass_position(struct cursor *cursor, struct dgraft_position *position);
 void pass_snapshot(struct cursor *cursor, struct dgraft_snapshot *snapshot);

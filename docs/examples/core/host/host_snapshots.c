@@ -32,7 +32,7 @@ void snapshots_make_if_due(struct host *host)
     if (!host_require(host, size >= 1 && size <= STATE_BYTES_MAX, "the state is empty, or above STATE_BYTES_MAX")) {
         return;
     }
-    const struct dgraft_snapshot made = {host->applied, size, checksum_of(host->state_bytes, size)};
+    const struct dgraft_snapshot made = {host->applied, size, digest_of(host->state_bytes, size)};
     host->received_bytes = 0;
     /* The core's membership would be wrong here: it may come from a later entry, even an uncommitted one. */
     const bool stored = store_write_draft(&host->store, 0, host->state_bytes, size) &&
@@ -46,7 +46,7 @@ void snapshots_load(struct host *host)
     const struct store_head *head = &host->store.head;
     const size_t size = (size_t)head->snapshot.size;
     const bool intact = store_read_snapshot(&host->store, 0, host->state_bytes, size) &&
-                        checksum_of(host->state_bytes, size) == head->snapshot.digest;
+                        has_digest(host->state_bytes, size, head->snapshot.digest);
     if (host_require(host, intact, "the snapshot is unreadable or damaged")) {
         host->applied = head->snapshot.position;
         host->membership = head->membership;
@@ -97,7 +97,7 @@ void snapshots_adopt_if_complete(struct host *host, const struct dgraft_membersh
     }
     host->received_bytes = 0;
     if (!store_read_draft(&host->store, host->state_bytes, size) ||
-        checksum_of(host->state_bytes, size) != snapshot.digest) {
+        !has_digest(host->state_bytes, size, snapshot.digest)) {
         host_step(host, stored_event(&snapshot, 0), NULL);
         return;
     }

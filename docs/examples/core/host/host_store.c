@@ -16,6 +16,7 @@
 enum { HEAD_BYTES = 128 + 8 * HOST_MEMBERS_MAX, RECORD_BYTES_MAX = 64 + sizeof(((struct log_entry *)0)->payload) };
 enum { SEAL_BYTES = 16, SEALS_MAX = 64, RECORDS_OFFSET = HEAD_BYTES + SEALS_MAX * SEAL_BYTES };
 enum { SNAPSHOT_AREA_A = 2, SNAPSHOT_AREA_B = 3 };
+enum { FORM_NO_ENTRY, FORM_ENTRY, FORM_HASHED_ENTRY }; /* of a record; only hosts before 0.9.0 wrote FORM_ENTRY */
 
 _Static_assert(RECORDS_OFFSET + (LOG_ENTRIES_MAX + 2) * RECORD_BYTES_MAX <= AREA_BYTES, "an area must hold a full log");
 _Static_assert((size_t)STATE_BYTES_MAX <= AREA_BYTES, "a snapshot must fit into an area");
@@ -60,9 +61,13 @@ static bool pass_record(struct cursor *cursor, struct record *record)
     pass_u64(cursor, &record->term);
     record->vote = pass_number(cursor, record->vote, DGRAFT_NODE_ID_MAX);
     pass_u64(cursor, &record->keep);
-    record->has_entry = pass_number(cursor, record->has_entry, 1);
+    const uint32_t form = pass_number(cursor, record->has_entry ? FORM_HASHED_ENTRY : FORM_NO_ENTRY, FORM_HASHED_ENTRY);
+    record->has_entry = form != FORM_NO_ENTRY;
     if (record->has_entry) {
         pass_entry(cursor, &record->entry);
+    }
+    if (form == FORM_HASHED_ENTRY) {
+        pass_hash(cursor);
     }
     pass_checksum(cursor);
     return !cursor->failed;
