@@ -22,10 +22,11 @@ struct restoring {
     const struct dgraft_replica_source *source;
     struct dgraft_state_machine machine;
     struct dgraft_restore what;
-    bool has_bookmark;               /* of any kind but REPLICA_RESTORED_TERM */
-    bool began_without_load;         /* the commands were applied to the state as it was */
-    bool may_be_half_loaded;         /* a load may have begun, and has not been committed */
-    struct dgraft_bookmark bookmark; /* all zero if it is damaged */
+    struct dgraft_stored_state *loaded; /* NULL: not wanted */
+    bool has_bookmark;                  /* of any kind but REPLICA_RESTORED_TERM */
+    bool began_without_load;            /* the commands were applied to the state as it was */
+    bool may_be_half_loaded;            /* a load may have begun, and has not been committed */
+    struct dgraft_bookmark bookmark;    /* all zero if it is damaged */
     unsigned batch_commands;
 };
 
@@ -284,6 +285,10 @@ static bool restore_from_files(struct restoring *restoring, struct dgraft_why *w
         dgraft_replica_log(&restoring->replica, "%s", state.suspect.text);
     }
 
+    if (restoring->loaded != NULL) {
+        *restoring->loaded = state;
+    }
+
     warn_of_earlier_data(restoring, &state);
     if (!source->continue_log && !source->state_only) {
         dgraft_replica_log(&restoring->replica, RESTORE_RENUMBERS_TEXT "set `continue_log`");
@@ -368,7 +373,8 @@ static bool restore_directory(struct restoring *restoring, struct dgraft_why *wh
 }
 
 bool dgraft_restore_replica(const struct dgraft_replica_options *options, const struct dgraft_replica_source *source,
-                            const struct node_system *system, struct dgraft_why *why)
+                            const struct node_system *system, struct dgraft_stored_state *loaded,
+                            struct dgraft_why *why)
 {
     static const uint8_t none[DGRAFT_REPLICA_BOOKMARK_BYTES];
     struct restoring restoring = {.replica = {.program = *options,
@@ -377,6 +383,7 @@ bool dgraft_restore_replica(const struct dgraft_replica_options *options, const 
                                               .batch.is_final = true,
                                               .lock = PTHREAD_MUTEX_INITIALIZER},
                                   .source = source,
+                                  .loaded = loaded,
                                   .has_bookmark =
                                       options->bookmark != NULL && memcmp(options->bookmark, none, sizeof none) != 0};
     if (restoring.has_bookmark && !dgraft_replica_bookmark_decode(options->bookmark, &restoring.bookmark)) {
@@ -404,7 +411,7 @@ bool dgraft_replica_restore_own(const struct dgraft_replica_options *options,
                                 const struct dgraft_replica_source *source, char *why, size_t why_bytes)
 {
     struct dgraft_why cause;
-    const bool restored = dgraft_restore_replica(options, source, dgraft_system_posix(), &cause);
+    const bool restored = dgraft_restore_replica(options, source, dgraft_system_posix(), NULL, &cause);
     if (why != NULL) {
         (void)snprintf(why, why_bytes, "%s", restored ? "" : cause.text);
     }

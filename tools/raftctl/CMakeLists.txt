@@ -20,9 +20,8 @@ target_link_libraries(raftctl PRIVATE dgraft_bench dgraft_explore dgraft::sim)
 raftctl_folder(input LINKS dgraft_cli dgraft::dgraft PkgConfig::DGRAFT_ARCHIVE PkgConfig::DGRAFT_ZLIB
     SOURCES input_files.c input_store.c input_stream.c input_unpack.c)
 target_include_directories(raftctl_input PRIVATE "${PROJECT_SOURCE_DIR}/storage/inspection") # rebuilt_headers.h
-raftctl_folder(common LINKS raftctl_input kv_client dgraft_cli PkgConfig::DGRAFT_JANSSON
-    SOURCES client_options.c field_names.c finding_report.c json_output.c local_instance.c point_options.c
-            point_report.c)
+raftctl_folder(common LINKS raftctl_input kv_client dgraft_cli dgraft_point PkgConfig::DGRAFT_JANSSON
+    SOURCES client_options.c field_names.c finding_report.c json_output.c local_instance.c point_options.c)
 dgraft_uses_private(raftctl_common PRIVATE restore) # verdict_visit.h
 
 # Commands for a running cluster

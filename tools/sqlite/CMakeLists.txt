@@ -57,7 +57,7 @@ add_executable(dgraft-sqlite program/sql_convert.c program/sql_decode.c program/
     program/sql_replay.c program/sql_rescue.c program/sql_serve.c program/sql_target.c program/sql_wal.c
     program/sql_wal_check.c)
 dgraft_uses_private(dgraft-sqlite PRIVATE replica/base state system)
-target_link_libraries(dgraft-sqlite PRIVATE sql_member dgraft_http SQLite::SQLite3)
+target_link_libraries(dgraft-sqlite PRIVATE sql_member dgraft_http dgraft_point SQLite::SQLite3)
 target_include_directories(dgraft-sqlite PRIVATE vfs) # sql_preload.h
 target_link_options(dgraft-sqlite PRIVATE LINKER:--as-needed)
 

@@ -5,6 +5,7 @@ import re
 import shutil
 import sqlite3
 import time
+from datetime import datetime, timedelta, timezone
 from pathlib import Path
 
 from harness import run
@@ -75,6 +76,21 @@ class Tool(Case):
             run(TOOL, "restore", *source, f"new{n}")
             self.assertEqual(self.worker().open(f"new{n}").sql("INSERT INTO t VALUES (9)", "SELECT x FROM t"),
                              [*map(int, values), 9])
+
+    def test_going_back_names_the_point_in_both_times(self):
+        member = self.alone()
+        member.sql("INSERT INTO t VALUES (1)")
+        time.sleep(0.01)
+        member.sql("DELETE FROM t")
+        member.end()
+        log = run(RAFTCTL, "log", "m1", "--decoder", f"{TOOL} decode", "--decoder-timeout", "60")
+        index, utc = re.findall(r"^ *(\d+) +(\S+) .*COMMIT", log, re.M)[-2]
+        local = datetime.fromisoformat(utc).astimezone(timezone(timedelta(hours=3))).strftime("%F %T %z")
+        for n, (command, point) in enumerate([("export", utc), ("export", index), ("restore", utc)]):
+            said = run("env", "TZ=EAST-3", TOOL, command, "m1", f"new{n}", "--to", point)
+            self.assertIn(f"last kept      entry {index}, {utc} (local time {local})", said)
+            self.assertRegex(said, rf"first dropped  entry {int(index) + 1}, \S+Z \(local time .* \+0300\)")
+        self.assertEqual(values_in("new0"), ["ok", "1"])
 
     def test_a_suspect_state_needs_its_own_override(self):
         run("sqlite3", "plain", "CREATE TABLE t AS SELECT 1 x")

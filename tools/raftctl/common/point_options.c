@@ -11,7 +11,8 @@ enum { OPTION_TO = 512, OPTION_BACKUP };
 
 static const struct argp_option options[] = {
     {"to", OPTION_TO, "POINT", 0,
-     "Go back to the state after the entry with this index, or at this time: " CLI_WHEN_FORMS ". 10:02 means 10:02:00",
+     "Go back to the state after the entry with this index, or at this time: " CLI_WHEN_FORMS
+     ". 10:02 means 10:02:00 in local time",
      0},
     {"until", 0, NULL, OPTION_ALIAS, NULL, 0},
     {"backup", OPTION_BACKUP, "FILE", 0, "An older backup to begin with, if PATH does not reach back far enough", 0},
@@ -55,6 +56,14 @@ bool point_open(const char *program, struct dgraft_stored_source *source)
     }
     source->backup = input_open_one(program, source->backup);
     return source->backup != NULL;
+}
+
+void point_warn_of_findings(const struct dgraft_stored_source *source, enum finding_form form)
+{
+    finding_warn(source->path, form);
+    if (source->backup != NULL) {
+        finding_warn(source->backup, form);
+    }
 }
 
 const char *point_text(dgraft_index index, uint64_t time_ns, char text[POINT_TEXT_BYTES])

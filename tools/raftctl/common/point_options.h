@@ -2,6 +2,8 @@
 #ifndef RAFTCTL_POINT_OPTIONS_H
 #define RAFTCTL_POINT_OPTIONS_H
 
+#include "finding_report.h"
+
 #include <argp.h>
 #include <dgraft/stored_state.h>
 
@@ -18,6 +20,9 @@ uint64_t point_period_end_ns(void);
 
 /* Unpacks the files if necessary, so that they can be read in input_fs(). Returns false after an error message. */
 bool point_open(const char *program, struct dgraft_stored_source *source);
+
+/* Prints the findings about the files that a state is to be loaded from. */
+void point_warn_of_findings(const struct dgraft_stored_source *source, enum finding_form form);
 
 /* Writes "entry 5 (TIME)", without the time if it is 0. Returns text. */
 const char *point_text(dgraft_index index, uint64_t time_ns, char text[POINT_TEXT_BYTES]);

@@ -6,7 +6,6 @@
 #include "format_opaque.h"
 #include "format_options.h"
 #include "point_options.h"
-#include "point_report.h"
 
 #include <argp.h>
 #include <cli_escape.h>

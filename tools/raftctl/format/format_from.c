@@ -191,7 +191,7 @@ void format_from_print_point(const struct format_from *what, const struct dgraft
         (void)puts("  a segment's header is damaged, and the batches after it were read all the same");
     }
     if (what->continues || point_given(&what->source)) {
-        point_print(stdout, &what->source, state);
+        point_print(stdout, input_fs(), &what->source, state, point_period_end_ns());
     }
     if (what->continues) {
         (void)printf("  new entries    from index %" PRIu64 " on\n", state->end.position.index + what->skip + 1);

@@ -182,7 +182,7 @@ static bool tell_limits(const char *program, const struct kv *kv, const struct d
     if (files->last_time_ns != 0 || files->last_index != 0) {
         (void)fprintf(stderr, "%s: this is the state after %s%s\n", program,
                       point_text(applied, state->log_time_ns, text), state->at_limit ? "" : ", where the files end");
-        point_print(stderr, files, state);
+        point_print(stderr, input_fs(), files, state, point_period_end_ns());
     }
     if (unreadable) {
         (void)fprintf(stderr,

@@ -1,4 +1,7 @@
 /* `dgraft-sqlite import`, `restore` and `export`: each loads its source into a state, and publishes that (sql_target.h). */
+#include "node_system.h"
+#include "point_report.h"
+#include "replica_open.h"
 #include "sql_link.h"
 #include "sql_rescue.h"
 #include "sql_system.h"
@@ -21,6 +24,7 @@ struct conversion {
     const struct sql_arguments *arguments;
     const char *from;
     struct sql_target target;
+    struct dgraft_stored_state loaded; /* what the last restore has taken from a log or a backup; all zero: nothing */
     struct sql_why *why;
 };
 
@@ -80,7 +84,20 @@ static bool run_restore(struct conversion *job, const struct dgraft_replica_sour
     options.log = log_line;
     options.commit = NULL; /* the file is temporary, and a checkpoint of it would stay behind */
     options.is_empty = NULL;
-    return dgraft_replica_restore(&options, source, job->why->text, sizeof job->why->text);
+
+    struct dgraft_why cause;
+    const bool done = dgraft_restore_replica(&options, source, dgraft_system_posix(), &job->loaded, &cause);
+    sql_explain(job->why, "%s", done ? "" : cause.text);
+    return done;
+}
+
+/* It prints on standard error, because scripts compare the members' standard output. */
+static void print_point(const struct conversion *job, const struct dgraft_replica_source *source)
+{
+    const struct dgraft_stored_source files = {.path = source->path, .last_time_ns = source->last_time_ns};
+    if (job->loaded.applied.index != 0) {
+        point_print(stderr, dgraft_fs_posix(), &files, &job->loaded, job->arguments->period_end_ns);
+    }
 }
 
 /* The source may be a backup, a stub file, its directory, or the replica's directory in that. */
@@ -264,6 +281,7 @@ static bool use_stored(struct conversion *job, const struct sql_state *stored, u
     sql_log(SQLITE_WARNING, stored->directory, why.text);
     sql_machine_close(&job->machine);
     sql_target_clear(&job->target);
+    job->loaded = (struct dgraft_stored_state){.base = 0};
     if (!open_state(job)) {
         return false;
     }
@@ -329,7 +347,12 @@ static bool restore_member(struct conversion *job)
 {
     char path[PATH_MAX];
     const struct dgraft_replica_source source = source_of(job, path);
-    return restore_newest(job, &source) && publish_member(job);
+    if (!restore_newest(job, &source)) {
+        return false;
+    }
+
+    print_point(job, &source);
+    return publish_member(job);
 }
 
 static bool fetch_from_member(struct conversion *job)
@@ -381,12 +404,16 @@ static bool export_plain(struct conversion *job)
     char path[PATH_MAX];
     char directory[PATH_MAX];
     struct dgraft_replica_source source = source_of(job, path);
-    const bool wants_files = source.last_index != 0 || source.last_time_ns != 0 || source.accept_loss;
+    const bool has_limit = source.last_index != 0 || source.last_time_ns != 0;
+    const bool wants_files = has_limit || source.accept_loss;
 
     source.state_only = true;
     source.accept_loss = source.accept_loss || job->arguments->local;
     const bool asks_member = !wants_files && sql_member_is_locked(sql_member_directory(job->from, directory));
     if (asks_member ? fetch_from_member(job) : restore_newest(job, &source)) {
+        if (has_limit) {
+            print_point(job, &source);
+        }
         return publish_plain(job);
     }
     if (!asks_member && !wants_files && access(directory, F_OK) == 0) {

@@ -47,7 +47,8 @@ static const struct argp_option setting_options[] = {
     {0}};
 
 static const struct argp_option source_options[] = {
-    {"to", OPTION_TO, "POINT", 0, "Go back to the entry with this index, or to this time: " CLI_WHEN_FORMS, 0},
+    {"to", OPTION_TO, "POINT", 0,
+     "Go back to the entry with this index, or to this time: " CLI_WHEN_FORMS ". A time without a zone is local", 0},
     {"backup", OPTION_BACKUP, "FILE", 0, "An older backup to begin with, if SOURCE does not reach back far enough", 0},
     {"accept-loss", OPTION_LOSS, NULL, 0, "Use a member's files although other members may have later commits", 0},
     {"accept-suspect", OPTION_SUSPECT, NULL, 0, "Use files although their member had found that its data had diverged",
@@ -146,7 +147,7 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
     struct dgraft_replica_source *source = &arguments.source;
     struct sql_why why;
     if (key == OPTION_TO) {
-        cli_value_point(state, value, &source->last_index, &source->last_time_ns);
+        arguments.period_end_ns = cli_value_point(state, value, &source->last_index, &source->last_time_ns);
         if (source->last_time_ns > cli_when_now_ns()) {
             cli_misuse(state, "--to is in the future; a time without a date is today's");
         }

@@ -10,6 +10,7 @@ struct sql_arguments {
     char paths[2][PATH_MAX]; /* absolute, and without symbolic links */
     struct sql_stub stub;
     struct dgraft_replica_source source;
+    uint64_t period_end_ns; /* of the second, minute or day that --to has named; 0: none */
     bool directory_lost;
     bool local;
     bool as_owner;

@@ -180,7 +180,7 @@ static void run_restore(void *context)
     struct restoring *restoring = member->restoring;
     char list[SIM_LIFE_TEXT_BYTES];
     const struct dgraft_replica_options options = sim_life_program(member, list);
-    restoring->is_restored = dgraft_restore_replica(&options, &restoring->source, &member->system, &member->why);
+    restoring->is_restored = dgraft_restore_replica(&options, &restoring->source, &member->system, NULL, &member->why);
     sim_trace_line(
         &member->world->run->trace, member->id, "life: %s %s",
         restoring->is_restored ? "is restored" : "is not restored:", restoring->is_restored ? "" : member->why.text);

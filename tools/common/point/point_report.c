@@ -1,14 +1,12 @@
 /* Describes a point in a log's history (point_report.h). */
 #include "point_report.h"
 
+#include "cli_rfc3339.h"
+#include "cli_when.h"
 #include "min_max.h"
-#include "point_options.h"
 #include "time_units.h"
 
-#include <cli_rfc3339.h>
-#include <cli_when.h>
 #include <dgraft/history.h>
-#include <input_files.h>
 #include <inttypes.h>
 #include <time.h>
 
@@ -31,14 +29,6 @@ static const char *both_times(uint64_t time_ns, char text[TIMES_BYTES])
     }
     (void)snprintf(text, TIMES_BYTES, "%s (local time %s)", cli_rfc3339(time_ns, utc), local);
     return text;
-}
-
-void point_warn_of_findings(const struct dgraft_stored_source *source, enum finding_form form)
-{
-    finding_warn(source->path, form);
-    if (source->backup != NULL) {
-        finding_warn(source->backup, form);
-    }
 }
 
 enum dgraft_status point_check(const struct dgraft_stored_source *source, const struct dgraft_stored_state *state,
@@ -123,10 +113,10 @@ void point_warn_ahead(struct dgraft_fs *fs, const char *path)
 }
 
 /* `raftctl log --until` includes all of the second or minute that it is given. */
-static void warn_of_same_period(const struct dgraft_stored_source *source, const struct dgraft_log_point *dropped)
+static void warn_of_same_period(const struct dgraft_stored_source *source, const struct dgraft_log_point *dropped,
+                                uint64_t end_ns)
 {
     char time[CLI_RFC3339_BYTES];
-    const uint64_t end_ns = point_period_end_ns();
     const uint64_t period_ns = end_ns - source->last_time_ns;
     if (dropped->position.index != 0 && dropped->log_time_ns <= end_ns) {
         (void)fprintf(stderr,
@@ -139,7 +129,8 @@ static void warn_of_same_period(const struct dgraft_stored_source *source, const
     }
 }
 
-void point_print(FILE *stream, const struct dgraft_stored_source *source, const struct dgraft_stored_state *state)
+void point_print(FILE *stream, struct dgraft_fs *fs, const struct dgraft_stored_source *source,
+                 const struct dgraft_stored_state *state, uint64_t period_end_ns)
 {
     struct dgraft_history_view view;
     char text[TIMES_BYTES];
@@ -159,8 +150,8 @@ void point_print(FILE *stream, const struct dgraft_stored_source *source, const 
         return;
     }
 
-    warn_of_same_period(source, &state->dropped);
-    const uint64_t stored_ns = compare_clocks(dgraft_history_fs(&view, input_fs(), state->applied.index), source->path,
+    warn_of_same_period(source, &state->dropped, period_end_ns);
+    const uint64_t stored_ns = compare_clocks(dgraft_history_fs(&view, fs, state->applied.index), source->path,
                                               state->end.log_time_ns, state->applied.index);
     if (stored_ns > source->last_time_ns && stored_ns >= state->log_time_ns + AHEAD_MIN_NS) {
         (void)fprintf(stderr,
