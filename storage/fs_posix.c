@@ -5,7 +5,6 @@
 #include "lock_files.h"
 #include "volume_size.h"
 
-#include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -36,7 +35,7 @@ static int find_held(const char **path)
     static const char prefix[] = HELD_PREFIX;
     struct stat facts;
     char *end;
-    if (strncmp(*path, prefix, sizeof prefix - 1) != 0 || !isdigit((unsigned char)(*path)[sizeof prefix - 1])) {
+    if (strncmp(*path, prefix, sizeof prefix - 1) != 0 || strspn(*path + sizeof prefix - 1, "0123456789") == 0) {
         return AT_FDCWD;
     }
 

@@ -1,6 +1,7 @@
 /* Makes error messages for storage, with a remedy for each kind of error (storage_why.h). */
 #include "storage_why.h"
 
+#include "c_locale.h"
 #include "file_errors.h"
 #include "storage_private.h"
 
@@ -93,12 +94,7 @@ static const char *text_of(int error)
     if (error == EWOULDBLOCK) {
         return "it is open already, here or in another process";
     }
-#ifdef __GLIBC__ /* its strerror translates, and may use a buffer */
-    const char *text = strerrordesc_np(error);
-    return text != NULL ? text : "unknown error";
-#else
-    return strerror(error);
-#endif
+    return dgraft_errno_text(error);
 }
 
 enum dgraft_status dgraft_why_running(struct dgraft_why *why, const struct dgraft_disk *disk, const char *verb,

@@ -25,7 +25,7 @@ test_packages() {
     arrows | protocol | purity | transports) return ;;
     modules) echo jq ;;
     quickstart) echo locales ;;
-    *) echo g++ binutils iproute2 nftables jq xz-utils bzip2 zstd libuv1-dev liblmdb-dev libleveldb-dev socat haproxy ;;&
+    *) echo g++ binutils iproute2 nftables jq xz-utils bzip2 zstd libuv1-dev liblmdb-dev libleveldb-dev socat haproxy locales ;;&
     ci | deliver | sanitize | tree | core-files | core-mistakes | checks | install | symbols | compat | lint | fuzz)
         echo clang libclang-rt-dev
         ;;&
@@ -33,7 +33,6 @@ test_packages() {
     ci | deliver | lint) echo clang-tidy cppcheck ;;&
     ci | containers) echo python3-yaml ;;&
     ci | deliver | extra | python | compat | packages | sdist) echo python3-{venv,pip,setuptools,wheel,build,gevent} ;;&
-    deliver) echo locales ;;&
     deliver | symbols | install | embed)
         echo abigail-tools golang-go mold libzstd-dev
         command -v cargo >/dev/null || echo cargo # one from rustup will do

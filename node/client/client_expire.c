@@ -1,4 +1,5 @@
 /* Finds out why a request gets no answer, and says so when its time is up. */
+#include "c_locale.h"
 #include "client_state.h"
 #include "time_units.h"
 
@@ -228,30 +229,42 @@ static const char *explain_silence(const struct client_engine *client)
 
 /* Ends a request that some server has answered, or that a running server has left unanswered. */
 static void expire_heard(struct client_engine *client, struct client_request *request, const char *reason,
-                         double seconds)
+                         const char *seconds)
 {
     const char *look = dgraft_advice("check the cluster's status with raftctl", "see `raftctl status`");
     if (!dgraft_client_is_in_doubt(request, ENDING_TIMEOUT)) {
-        dgraft_client_fail(client, request, ENDING_TIMEOUT, "not done within %g s: %s; %s", seconds, reason, look);
+        dgraft_client_fail(client, request, ENDING_TIMEOUT, "not done within %s s: %s; %s", seconds, reason, look);
     } else if (client->frontend->after_unknown == AFTER_UNKNOWN_LEAVE) {
         dgraft_client_fail(client, request, ENDING_TIMEOUT,
-                           "not known to be done within %g s: %s; retry the command to find out", seconds, reason);
+                           "not known to be done within %s s: %s; retry the command to find out", seconds, reason);
     } else {
         dgraft_client_fail(
             client, request, ENDING_TIMEOUT,
-            "not known to be done within %g s%s: %s; find out whether it was before you repeat it, and %s", seconds,
+            "not known to be done within %s s%s: %s; find out whether it was before you repeat it, and %s", seconds,
             DOUBT_TEXT, reason, look);
     }
+}
+
+/* Rounds to six digits, because a timeout may be the remainder of a longer one. */
+static void describe_timeout(uint64_t ns, char text[SECONDS_TEXT_BYTES])
+{
+    uint64_t unit_ns = 1;
+    while (ns / unit_ns >= 1000000) {
+        unit_ns *= 10;
+    }
+
+    (void)dgraft_seconds_text((ns + unit_ns / 2) / unit_ns * unit_ns, text);
 }
 
 void dgraft_client_expire(struct client_engine *client, struct client_request *request)
 {
     char asked[DGRAFT_ADDRESS_TEXT_BYTES + 16];
     char reason[2 * DGRAFT_ADDRESS_TEXT_BYTES + 200];
-    const double seconds = (double)client_timeout_of(client, request) / 1e9;
+    char seconds[SECONDS_TEXT_BYTES];
+    describe_timeout(client_timeout_of(client, request), seconds);
     if (client_is_waiter(request) &&
         request->history.postponed_at_ns + CLIENT_REPEAT_NS + CLIENT_WAIT_FIRST_NS >= request->deadline_ns) {
-        dgraft_client_fail(client, request, ENDING_NOT_YET, "the program had no answer yet within %g s", seconds);
+        dgraft_client_fail(client, request, ENDING_NOT_YET, "the program had no answer yet within %s s", seconds);
         return;
     }
 
@@ -270,14 +283,14 @@ void dgraft_client_expire(struct client_engine *client, struct client_request *r
     const char *doubt = dgraft_client_is_in_doubt(request, ENDING_NO_ANSWER) ? DOUBT_TEXT : "";
     if (request->history.tried == 0 && unfound != 0) {
         list_servers(client, unfound, asked, sizeof asked);
-        dgraft_client_fail(client, request, ENDING_NO_ANSWER, "no address was found within %g s for %s", seconds,
+        dgraft_client_fail(client, request, ENDING_NO_ANSWER, "no address was found within %s s for %s", seconds,
                            asked);
     } else if (request->history.tried ==
                0) { /* names were being looked up again, or the server that was asked has left */
         dgraft_client_fail(client, request, ENDING_NO_ANSWER,
-                           "no answer within %g s%s: check the servers and their names", seconds, doubt);
+                           "no answer within %s s%s: check the servers and their names", seconds, doubt);
     } else if (!request->history.answered && !stuck) {
-        dgraft_client_fail(client, request, ENDING_NO_ANSWER, "no answer within %g s from %s%s: %s", seconds, asked,
+        dgraft_client_fail(client, request, ENDING_NO_ANSWER, "no answer within %s s from %s%s: %s", seconds, asked,
                            doubt, explain_silence(client));
     } else {
         expire_heard(client, request, reason, seconds);

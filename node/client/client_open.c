@@ -1,4 +1,5 @@
 /* Opens and closes a client (client_engine.h). */
+#include "c_locale.h"
 #include "client_state.h"
 #include "min_max.h"
 #include "tcp_address.h"
@@ -78,7 +79,7 @@ static enum dgraft_status draw_numbers(struct client_engine *client, char *why, 
 {
     const struct client_host *host = client->host;
     if (!host->draw(host->context, &client->id) || !host->draw(host->context, &client->sequence)) {
-        snprintf(why, why_bytes, "the system gives no random numbers: %s", strerror(errno));
+        snprintf(why, why_bytes, "the system gives no random numbers: %s", dgraft_errno_text(errno));
         return DGRAFT_STATUS_IO;
     }
     client->id |= UINT64_C(1) << 63; /* no session has such an id */

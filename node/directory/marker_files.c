@@ -3,6 +3,7 @@
  * is written again. */
 #include "marker_files.h"
 
+#include "c_locale.h"
 #include "file_errors.h"
 #include "file_read.h"
 #include "file_write.h"
@@ -112,7 +113,7 @@ struct dgraft_program dgraft_program_decode(const uint8_t *bytes, size_t size)
 static enum dgraft_status fail_io(const char *verb, const char *path, int error, struct dgraft_why *why)
 {
     const struct file_error meaning = file_error_of(error, "check the path and the disk");
-    (void)dgraft_why_set(why, meaning.status, "cannot %s %.250s: %s", verb, path, strerror(error));
+    (void)dgraft_why_set(why, meaning.status, "cannot %s %.250s: %s", verb, path, dgraft_errno_text(error));
     dgraft_why_remedy(why, "; ", meaning.remedy);
     dgraft_why_place(why, path, 0, 0);
     return meaning.status;

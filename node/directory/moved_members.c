@@ -1,6 +1,7 @@
 /* Reads and writes the file with changed addresses of members (moved_members.h). */
 #include "moved_members.h"
 
+#include "c_locale.h"
 #include "draft_file.h"
 #include "file_errors.h"
 #include "file_names.h"
@@ -40,7 +41,7 @@ static enum dgraft_status report_unreadable(const char *path, int error, struct 
 {
     const struct file_error meaning = file_error_of(error, "start the node again when the file can be read");
     (void)dgraft_why_set(why, meaning.status, "cannot read %.250s, which holds new addresses of members: %s", path,
-                         strerror(error));
+                         dgraft_errno_text(error));
     dgraft_why_remedy(why, "; ",
                       meaning.status == DGRAFT_STATUS_READ_ONLY
                           ? "give this file to the user that runs the node, then start it again"
@@ -233,7 +234,7 @@ static enum dgraft_status move_members(struct dgraft_fs *fs, const char *directo
 
     const int result = write_file(fs, directory, bytes, encode_moved(index, &in_log, members, bytes));
     return result < 0 ? dgraft_why_set(why, file_error_status(-result), "%s/moved cannot be written: %s", directory,
-                                       strerror(-result))
+                                       dgraft_errno_text(-result))
                       : DGRAFT_OK;
 }
 

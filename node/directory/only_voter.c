@@ -2,6 +2,7 @@
  * (only_voter.h). */
 #include "only_voter.h"
 
+#include "c_locale.h"
 #include "moved_members.h"
 
 #include "file_names.h"
@@ -49,7 +50,7 @@ static enum dgraft_status read_snapshot_members(struct dgraft_fs *fs, const char
     }
     return found >= 0 ? DGRAFT_OK
                       : dgraft_why_set(why, found == -ENOMEM ? DGRAFT_STATUS_NO_MEMORY : DGRAFT_STATUS_IO,
-                                       "cannot read %.250s: %s", path, strerror(-found));
+                                       "cannot read %.250s: %s", path, dgraft_errno_text(-found));
 }
 
 enum dgraft_status dgraft_directory_members(struct dgraft_fs *fs, const char *directory,

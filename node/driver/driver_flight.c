@@ -1,4 +1,5 @@
 /* Runs the flight recorder for the core: opens it before START, passes it the time of day, and reports its failure. */
+#include "c_locale.h"
 #include "driver_top.h"
 
 #include <string.h>
@@ -39,7 +40,7 @@ void dgraft_driver_flight_turn(struct dgraft_driver *driver)
         driver->recorder.failed = true;
         dgraft_base_log(&driver->base, DGRAFT_LOG_WARNING,
                         "the flight record %s can no longer be written: %s; the node goes on",
-                        driver->base.options.flight.path, strerror(stats.error));
+                        driver->base.options.flight.path, dgraft_errno_text(stats.error));
     }
 }
 

@@ -1,4 +1,5 @@
 /* Opens a flight record's file and finds where to continue, or makes a new file. */
+#include "c_locale.h"
 #include "file_errors.h"
 #include "file_read.h"
 #include "flight_codec.h"
@@ -18,7 +19,7 @@ static enum dgraft_status refused(const struct dgraft_flight *flight, struct dgr
                                   int error)
 {
     (void)dgraft_why_set(why, DGRAFT_STATUS_IO, "cannot %s the flight record %.300s: %s", verb, flight->path,
-                         strerror(error));
+                         dgraft_errno_text(error));
     return error == ENOENT ? DGRAFT_STATUS_NOT_FOUND : file_error_status(error);
 }
 

@@ -1,6 +1,7 @@
 /* Reads the blocks of a flight record's file (flight_reader.h). */
 #include "flight_reader.h"
 
+#include "c_locale.h"
 #include "file_errors.h"
 #include "file_read.h"
 #include "flight_recorder.h"
@@ -12,7 +13,7 @@
 
 static enum dgraft_status fail_errno(const struct flight_reader *reader, int error, struct dgraft_why *why)
 {
-    (void)dgraft_why_set(why, DGRAFT_STATUS_IO, "%.300s: %s", reader->path, strerror(error));
+    (void)dgraft_why_set(why, DGRAFT_STATUS_IO, "%.300s: %s", reader->path, dgraft_errno_text(error));
     return error == ENOENT || error == ENOTDIR ? DGRAFT_STATUS_NOT_FOUND : file_error_status(error);
 }
 

@@ -2,6 +2,7 @@
  * Numbers are written as integers and their digits, because the program's locale may have a decimal comma. */
 #include "metrics_text.h"
 
+#include "c_locale.h"
 #include "health_cause.h"
 #include "time_units.h"
 
@@ -29,13 +30,10 @@ __attribute__((format(printf, 2, 3))) static void put(struct writer *out, const 
     out->length += length > 0 ? (size_t)length : 0;
 }
 
-static void put_seconds(struct writer *out, uint64_t seconds, uint64_t ns)
+static void put_seconds(struct writer *out, uint64_t ns)
 {
-    int digits = 9;
-    for (; digits > 0 && ns % 10 == 0; digits--) {
-        ns /= 10;
-    }
-    put(out, "%" PRIu64 "%s%.*" PRIu64, seconds, digits > 0 ? "." : "", digits, ns);
+    char text[SECONDS_TEXT_BYTES];
+    put(out, "%s", dgraft_seconds_text(ns, text));
 }
 
 /* Returns the length of the UTF-8 sequence that begins here; 0 if it is invalid. */
@@ -111,7 +109,7 @@ static void sample_seconds(struct writer *out, uint64_t from_ns, uint64_t to_ns)
     const uint64_t ns = to_ns > from_ns ? to_ns - from_ns : 0;
     open_sample(out, "");
     put(out, "} ");
-    put_seconds(out, ns / NS_PER_S, ns % NS_PER_S);
+    put_seconds(out, ns);
     put(out, "\n");
 }
 
@@ -131,7 +129,7 @@ static void sample_histogram(struct writer *out, const struct histogram *histogr
         open_sample(out, "_bucket");
         put(out, ",le=\"%s", bound_ns == UINT64_MAX ? "+Inf" : "");
         if (bound_ns != UINT64_MAX) {
-            put_seconds(out, bound_ns / NS_PER_S, bound_ns % NS_PER_S);
+            put_seconds(out, bound_ns);
         }
         put(out, "\"} %" PRIu64 "\n", count);
     }

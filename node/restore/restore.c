@@ -1,6 +1,7 @@
 /* Makes the directory of an initial member of a new cluster from a saved state (restore.h). */
 #include <dgraft/restore.h>
 
+#include "c_locale.h"
 #include "file_names.h"
 #include "last_load.h"
 #include "machine_stream.h"
@@ -112,7 +113,7 @@ static enum dgraft_status publish_files(const struct restore_place *place, struc
     }
     if (result != 0) {
         return dgraft_why_set(why, DGRAFT_STATUS_IO, "the files in %.200s are whole, and cannot be moved to %.200s: %s",
-                              partial, directory, strerror(-result));
+                              partial, directory, dgraft_errno_text(-result));
     }
 
     (void)remove_directory(place, partial);
@@ -174,7 +175,8 @@ static enum dgraft_status prepare_directory(struct restore_place *place, struct 
 
     place->is_new = result == 0;
     if (result != 0 && result != -EEXIST) {
-        return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%.300s cannot be made: %s", directory, strerror(-result));
+        return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%.300s cannot be made: %s", directory,
+                              dgraft_errno_text(-result));
     }
 
     place->lock = place->system->lock_directory(place->system->context, directory);
@@ -183,7 +185,7 @@ static enum dgraft_status prepare_directory(struct restore_place *place, struct 
     }
     if (place->lock < 0) {
         return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%.300s cannot be opened: %s", directory,
-                              strerror(-place->lock));
+                              dgraft_errno_text(-place->lock));
     }
 
     move_files_back(place);

@@ -133,6 +133,22 @@ expect refuse 'a script that cannot be executed' $here/tree.sh "$work/mode"
 expect refuse 'an unknown folder at the top' $here/tree.sh "$work/stray"
 expect refuse 'a message of the library with a command' $here/tree.sh "$work/command"
 
+# in_locale FOLDER STATEMENT: checks a tree that has only this statement, in that folder.
+# shellcheck disable=SC2317 # called by expect
+in_locale() {
+    rm -rf "$work/locale" && mkdir -p "$work/locale/$1"
+    printf '%s\n' "$2" >"$work/locale/$1/one.c"
+    "$here/locales.py" "$work/locale"
+}
+expect pass 'what only looks as if it used the locale' in_locale node \
+    'a = b %f; /* strcasecmp */ printf("tolower 5%%f %.0f"); strftime(a, 9, "%FT%T", b);'
+expect pass "a comparison in a tool's own process" in_locale tools/raftctl 'strcasecmp(a, b);'
+expect refuse 'a tool that adopts the locale' in_locale tools/raftctl 'setlocale(LC_ALL, "");'
+for statement in 'strcasecmp(a, b);' 'a = isalpha;' 'strtod(a, NULL);' 'strerror(errno);' 'printf("in %.1f s", a);' \
+    'strftime(a, 9, "%b", b);' 'strftime(a, 9, format, b);'; do
+    expect refuse "$statement" in_locale tools/sqlite/vfs "$statement"
+done
+
 mkdir "$work/cited"
 cp --parents docs/*.md "$work/cited"
 expect pass 'the manual as it is' $here/cited.sh "$work/cited"

@@ -1,4 +1,5 @@
 /* Parses a list of members, and computes the number of the cluster that they found. */
+#include "c_locale.h"
 #include "min_max.h"
 
 #include <dgraft/advice.h>
@@ -11,7 +12,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 
 #define XXH_STATIC_LINKING_ONLY /* declares the state's type, so that it can be on the stack */
 #include <xxhash.h>
@@ -184,7 +184,8 @@ static enum dgraft_status parse_member(const struct part *part, struct dgraft_me
                            "udp+tcp:// in `listen`");
     }
     if (slash != NULL) {
-        if ((size_t)(end - slash) != sizeof learner - 1 || strncasecmp(slash, learner, sizeof learner - 1) != 0) {
+        if ((size_t)(end - slash) != sizeof learner - 1 ||
+            !dgraft_same_letters_within(slash, learner, sizeof learner - 1)) {
             return wrong(part, slash > address && slash[-1] == ':' ? "is a URL: write ID=HOST:PORT"
                                                                    : "ends in a role that is not /learner");
         }

@@ -3,6 +3,7 @@
  * ends, spaces, a byte-order mark, a second byte for each letter. All of that is ignored. */
 #include <dgraft/sealing.h>
 
+#include "c_locale.h"
 #include "draft_file.h"
 #include "file_errors.h"
 #include "write_all.h"
@@ -32,7 +33,7 @@ static const struct {
 static enum dgraft_status refused_by_system(const char *verb, const char *path, int error, char *why, size_t why_bytes)
 {
     const char *remedy = error == ENOENT ? "; check the path" : error == EACCES ? "; give this user access to it" : "";
-    (void)snprintf(why, why_bytes, "cannot %s the key file %s: %s%s", verb, path, strerror(error), remedy);
+    (void)snprintf(why, why_bytes, "cannot %s the key file %s: %s%s", verb, path, dgraft_errno_text(error), remedy);
     if (error == ENOMEM) {
         return DGRAFT_STATUS_IO; /* sealing.h does not list NO_MEMORY */
     }

@@ -1,4 +1,5 @@
 /* Opens and closes a shared client, and lets the calling threads take turns at running it (client_shared.h). */
+#include "c_locale.h"
 #include "client_shared.h"
 
 #include "admin_escape.h"
@@ -62,7 +63,7 @@ struct shared_client *dgraft_client_open_shared(const struct shared_settings *se
     if (status == DGRAFT_OK) {
         shared = share_client(client, &own);
         if (shared == NULL) {
-            (void)snprintf(text, sizeof text, "cannot open a client: %s", strerror(errno));
+            (void)snprintf(text, sizeof text, "cannot open a client: %s", dgraft_errno_text(errno));
         }
     }
 

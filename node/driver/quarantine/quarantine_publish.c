@@ -1,4 +1,5 @@
 /* Decides whether a new snapshot is suspect, and sets the older one aside if it is (quarantine.h). */
+#include "c_locale.h"
 #include "min_max.h"
 #include "quarantine.h"
 
@@ -128,7 +129,7 @@ static void log_set_aside(const struct quarantine *quarantine, dgraft_index repl
                                                                           : "");
     if (publish->aside_result < 0) {
         dgraft_base_log(base, DGRAFT_LOG_WARNING, "cannot set %s/%s aside: %s. The next start tries again",
-                        base->options.directory, publish->aside_name, strerror(-publish->aside_result));
+                        base->options.directory, publish->aside_name, dgraft_errno_text(-publish->aside_result));
     }
 }
 

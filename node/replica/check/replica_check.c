@@ -1,6 +1,7 @@
 /* The caller's side of dgraft_replica_check, and the start of the supervisor (replica_check.h). */
 #include "replica_check.h"
 
+#include "c_locale.h"
 #include "replica_call.h"
 
 #include <errno.h>
@@ -76,7 +77,8 @@ static void *map_shared(size_t size)
 
 static void report_errno(struct check_verdict *verdict)
 {
-    (void)snprintf(verdict->report.why, sizeof verdict->report.why, "the check cannot start: %s", strerror(errno));
+    (void)snprintf(verdict->report.why, sizeof verdict->report.why, "the check cannot start: %s",
+                   dgraft_errno_text(errno));
 }
 
 /* Learns the program's options from a first call of `open`. */
@@ -153,7 +155,7 @@ static void check_in_folder(struct check *check, struct check_verdict *verdict)
     if (!dgraft_check_make_folder(check->folder)) {
         (void)snprintf(verdict->report.why, sizeof verdict->report.why,
                        "the check cannot make the folder %.300s (%s): set TMPDIR to a writable directory",
-                       check->folder, strerror(errno));
+                       check->folder, dgraft_errno_text(errno));
         return;
     }
     check_in_child(check, verdict);

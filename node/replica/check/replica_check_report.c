@@ -1,4 +1,5 @@
 /* Decides what a run's outcome means, and describes it (replica_check.h). */
+#include "c_locale.h"
 #include "replica_check.h"
 
 #include <stdarg.h>
@@ -171,10 +172,10 @@ static void add_failure(struct check_verdict *verdict, const struct check *check
     const char *name = function_name(outcome->function);
     switch (outcome->end) {
     case CHECK_NO_RESOURCES:
-        add_text(verdict, "the check cannot go on (%s)", strerror(outcome->code));
+        add_text(verdict, "the check cannot go on (%s)", dgraft_errno_text(outcome->code));
         break;
     case CHECK_SIGNALLED:
-        add_text(verdict, "%s crashed with signal %d (%s)", name, outcome->code, strsignal(outcome->code));
+        add_text(verdict, "%s crashed with signal %d (%s)", name, outcome->code, dgraft_signal_text(outcome->code));
         break;
     case CHECK_HUNG:
         add_text(verdict, "%s did not return within %u ms", name, check->options.timeout_ms);

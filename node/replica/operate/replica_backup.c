@@ -2,6 +2,7 @@
  *
  * A backup is a copy of a file that the driver has made. The calling thread copies it through a descriptor of its own, so
  * the node neither waits for the copy, nor has to keep the file when it makes a newer one. */
+#include "c_locale.h"
 #include "draft_file.h"
 #include "file_errors.h"
 #include "file_names.h"
@@ -45,7 +46,7 @@ static bool is_over(const struct backup_writer *backup)
 static bool fail_file(const struct backup_writer *backup, const char *verb, const char *path)
 {
     (void)dgraft_calls_explain(backup->result, DGRAFT_REPLICA_NOT_DONE, "cannot %s %.300s: %s; %s", verb, path,
-                               strerror(errno),
+                               dgraft_errno_text(errno),
                                file_error_status(errno) == DGRAFT_STATUS_FULL ? "name a place with more disk space"
                                                                               : "check the path and its permissions");
     return false;
@@ -151,7 +152,7 @@ static enum dgraft_replica_end publish_copy(const struct backup_writer *backup)
     if (!dgraft_draft_copy_access(backup->file, backup->target) && errno != ENOENT) {
         (void)dgraft_calls_explain(backup->result, DGRAFT_REPLICA_DONE,
                                    "only this user can read %.300s now, because its group cannot be kept: %s",
-                                   backup->target, strerror(errno));
+                                   backup->target, dgraft_errno_text(errno));
     }
 
     switch (dgraft_draft_publish(backup->file, backup->part, backup->target)) {

@@ -2,10 +2,10 @@
  * (replica_operate.h). */
 #include "replica_operate.h"
 
+#include "c_locale.h"
 #include "carrier.h"
 
 #include <string.h>
-#include <strings.h>
 
 static enum dgraft_replica_end refuse_id(unsigned id, struct dgraft_replica_result *result)
 {
@@ -17,8 +17,8 @@ static enum dgraft_replica_end refuse_id(unsigned id, struct dgraft_replica_resu
 static size_t address_length(const char *address)
 {
     const char *slash = strrchr(address, '/');
-    return slash != NULL && strcasecmp(slash, REPLICA_LEARNER_SUFFIX) == 0 ? (size_t)(slash - address)
-                                                                           : strlen(address);
+    return slash != NULL && dgraft_same_letters(slash, REPLICA_LEARNER_SUFFIX) ? (size_t)(slash - address)
+                                                                               : strlen(address);
 }
 
 enum dgraft_replica_end dgraft_replica_add_member_own(struct dgraft_replica *replica, unsigned id, const char *address,

@@ -1,4 +1,4 @@
-"""What a member and its guests do when their process lacks something, or the stub file is replaced."""
+"""What a member and its guests do when their process lacks something or has a locale, or the stub file is replaced."""
 
 import os
 import shutil
@@ -19,6 +19,23 @@ USE_UP_DESCRIPTORS = """
 
 
 class Surroundings(Case):
+    def test_a_turkish_locale_changes_nothing(self):
+        """There "I" is not the capital of "i", and the system's messages are not UTF-8."""
+        run("localedef", "-i", "tr_TR", "-f", "ISO-8859-9", "./tr_TR")
+        self.environment.update(LOCPATH=os.getcwd(), LC_ALL="tr_TR")
+        member = self.worker("--log")
+        self.assertEqual(member("import locale; locale.setlocale(locale.LC_ALL, ''); locale.str(1.5)"), "1,5")
+
+        member.open(id=1, keep_log="1.5MIN", election_timeout_ms=100).open(db="reader")
+        member.sql("CREATE TABLE t AS SELECT 1 x")
+        member.sql("PRAGMA LOCKING_MODE = EXCLUSIVE", "SELECT x FROM t", db="reader")
+        member.sql("UPDATE t SET x = 2")
+        self.assertEqual(member.sql("SELECT x FROM t", db="reader"), [2])
+
+        with self.fails("SQLITE_CANTOPEN"):
+            member.open("m2", db="other", id=1, members=f"1={address(1)}", key="missing")
+        self.assertIn("No such file", member.logged())
+
     def test_a_member_without_descriptors_stalls_and_keeps_its_file(self):
         first, second = self.cluster(leaders="1")[:2]
         inode = Path("m2.dgraft/data").stat().st_ino

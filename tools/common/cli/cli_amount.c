@@ -1,13 +1,13 @@
 /* Parses durations and sizes (cli_amount.h). All arithmetic is exact, in nanoseconds or bytes. */
 #include "cli_amount.h"
 
+#include "c_locale.h"
 #include "time_units.h"
 
 #include <inttypes.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 
 #define DIGITS "0123456789"
 #define KIB    UINT64_C(1024)
@@ -63,7 +63,8 @@ static const struct suffix *find_suffix(const char *name, size_t length, enum ki
     }
     for (size_t i = 0; i < SUFFIXES; i++) {
         for (size_t n = 0; suffixes[i].kind == kind && n < NAMES && suffixes[i].names[n] != NULL; n++) {
-            if (strlen(suffixes[i].names[n]) == length && strncasecmp(suffixes[i].names[n], name, length) == 0) {
+            if (strlen(suffixes[i].names[n]) == length &&
+                dgraft_same_letters_within(suffixes[i].names[n], name, length)) {
                 return &suffixes[i];
             }
         }

@@ -1,8 +1,8 @@
 #include "cli_nearest.h"
 
+#include "c_locale.h"
 #include "min_max.h"
 
-#include <ctype.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -14,7 +14,17 @@
 
 static bool same(char a, char b)
 {
-    return tolower((unsigned char)a) == tolower((unsigned char)b);
+    return dgraft_ascii_lower(a) == dgraft_ascii_lower(b);
+}
+
+static bool contains(const char *text, const char *part)
+{
+    for (; *text != '\0'; text++) {
+        if (dgraft_same_letters_within(text, part, strlen(part))) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Returns how many letters must be inserted, removed, replaced or swapped to turn one word into the other. */
@@ -46,8 +56,8 @@ static size_t distance(const char *word, const char *name)
     }
     const size_t shorter = dgraft_min(strlen(word), strlen(name));
     const size_t edits = count_edits(word, strlen(word), name, strlen(name));
-    const bool part = (shorter >= 2 && strncasecmp(word, name, shorter) == 0) ||
-                      (shorter >= 4 && (strcasestr(name, word) != NULL || strcasestr(word, name) != NULL));
+    const bool part = (shorter >= 2 && dgraft_same_letters_within(word, name, shorter)) ||
+                      (shorter >= 4 && (contains(name, word) || contains(word, name)));
     return dgraft_min(edits <= dgraft_min((shorter + 1) / 3, 3) ? 2 * edits : UNLIKE, part ? 3 : UNLIKE);
 }
 

@@ -2,6 +2,7 @@
  * walks the words first, by getopt's rules. */
 #include "cli_parse.h"
 
+#include "c_locale.h"
 #include "cli_escape.h"
 #include "cli_nearest.h"
 #include "cli_value.h"
@@ -127,7 +128,7 @@ const char *cli_help_topic(const struct argp *argp, int argc, char *const *argv,
             if (found != NULL && ends_process(found)) {
                 *option = found->key != 0 ? "--help" : "--usage";
             }
-        } else if (topic == NULL && strcasecmp(argv[at], "help") == 0) {
+        } else if (topic == NULL && dgraft_same_letters(argv[at], "help")) {
             *option = "--help";
         } else if (topic == NULL) {
             topic = argv[at];

@@ -1,6 +1,7 @@
 /* Prints the help of subcommands (cli_subcommand.h). */
 #include "cli_subcommand.h"
 
+#include "c_locale.h"
 #include "cli_escape.h"
 #include "cli_nearest.h"
 #include "cli_parse.h"
@@ -50,7 +51,7 @@ void cli_subcommand_parse(const struct argp *argp, const struct cli_subcommand *
     for (size_t i = 0; topic != NULL && subcommands[i].name != NULL; i++) {
         assert(i < SUBCOMMANDS_MAX);
         names[i] = subcommands[i].name;
-        if (strcasecmp(topic, names[i]) == 0) {
+        if (dgraft_same_letters(topic, names[i])) {
             print_own_help(*argp, &subcommands[i], argv[0], option, input);
         }
     }

@@ -1,6 +1,7 @@
 /* Parses the values of options, and reports mistakes (cli_value.h). */
 #include "cli_value.h"
 
+#include "c_locale.h"
 #include "cli_escape.h"
 #include "cli_nearest.h"
 #include "cli_number.h"
@@ -10,7 +11,6 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 static const char *place_path;
 static unsigned place_line;
@@ -86,7 +86,7 @@ size_t cli_value_choice(const struct argp_state *state, const char *name, const 
     size_t count = 0;
 
     for (; choices[count] != NULL; count++) {
-        if (strcasecmp(text, choices[count]) == 0) {
+        if (dgraft_same_letters(text, choices[count])) {
             return count;
         }
         const size_t used = strlen(all);

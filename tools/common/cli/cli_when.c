@@ -1,10 +1,10 @@
 /* Parses times as people type them (cli_when.h). */
 #include "cli_when.h"
 
+#include "c_locale.h"
 #include "clock.h"
 
 #include <string.h>
-#include <strings.h>
 #include <time.h>
 
 #define LAST_NS (UINT64_C(9214646400) * NS_PER_S - 1) /* of the year 2261 */
@@ -219,7 +219,7 @@ static int take_weekday(const char **at)
     static const char *const names[] = {"Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"};
     const size_t length = strcspn(*at, " ");
     for (int day = 0; day < 7 && (*at)[length] == ' '; day++) {
-        if ((length == 3 || length == strlen(names[day])) && strncasecmp(*at, names[day], length) == 0) {
+        if ((length == 3 || length == strlen(names[day])) && dgraft_same_letters_within(*at, names[day], length)) {
             *at += length + 1;
             return day;
         }

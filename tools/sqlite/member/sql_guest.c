@@ -1,6 +1,7 @@
 /* Sends a connection's calls to the member (sql_guest.h). */
 #include "sql_guest.h"
 
+#include "c_locale.h"
 #include "min_max.h"
 #include "sql_cache.h"
 #include "sql_process.h"
@@ -97,7 +98,7 @@ int sql_guest_open(const char *directory, int stub, struct sql_access access, st
     uint64_t unused;
     if (made == NULL || (made->socket = sql_socket_connect(directory)) < 0) {
         const int code = errno == EMFILE || errno == ENOMEM ? SQLITE_CANTOPEN : SQL_MEMBER_GONE;
-        sql_explain(why, "cannot reach the member's process: %s", strerror(errno));
+        sql_explain(why, "cannot reach the member's process: %s", dgraft_errno_text(errno));
         free(made);
         return code;
     }

@@ -1,6 +1,7 @@
 /* Accepts guests, checks their permissions, and carries out their calls (sql_host.h). */
 #include "sql_host.h"
 
+#include "c_locale.h"
 #include "min_max.h"
 #include "sql_process.h"
 #include "sql_socket.h"
@@ -193,7 +194,7 @@ bool sql_host_start(struct sql_host *host, struct sql_queue *queue, struct sql_w
     host->queue = queue;
     host->listener = sql_socket_listen(queue->cluster->machine.directory);
     if (host->listener < 0 || !sql_thread_start(accept_guests, host)) {
-        sql_explain(why, "cannot listen for guests: %s", strerror(errno));
+        sql_explain(why, "cannot listen for guests: %s", dgraft_errno_text(errno));
         sql_process_close(host->listener);
         return false;
     }

@@ -1,6 +1,7 @@
 /* Finds the member, again and again (sql_link.h). */
 #include "sql_link.h"
 
+#include "c_locale.h"
 #include "min_max.h"
 #include "sql_process.h"
 #include "sql_startup.h"
@@ -95,7 +96,7 @@ static int find_member(struct sql_link *link, const struct sql_start *start, uin
 {
     const int stub = open_stub(link);
     if (stub < 0) {
-        return SQL_FAIL(&link->why, SQLITE_CANTOPEN, "cannot open it: %s", strerror(errno));
+        return SQL_FAIL(&link->why, SQLITE_CANTOPEN, "cannot open it: %s", dgraft_errno_text(errno));
     }
 
     int code;

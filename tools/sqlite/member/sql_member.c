@@ -1,6 +1,7 @@
 /* Starts and closes members (sql_member.h). */
 #include "sql_member.h"
 
+#include "c_locale.h"
 #include "clock.h"
 #include "file_names.h"
 #include "only_voter.h"
@@ -313,7 +314,7 @@ static enum dgraft_status keep_ahead(void *context, struct dgraft_why *why)
     (void)snprintf(why->text, sizeof why->text,
                    "copy the file `%s` from %.200s now, because it has a commit that a log lacks, and cannot be "
                    "kept as `" SQL_LOST_DATA_NAME "`: %s",
-                   file, member->directory, strerror(error));
+                   file, member->directory, dgraft_errno_text(error));
     return why->code;
 }
 
@@ -340,7 +341,7 @@ static bool open_machine(struct sql_member *member, bool is_new, struct sql_why 
                         "`" SQL_DATA_NAME "` or `" SQL_OLD_DATA_NAME
                         "` in %s may have commits that the log lacks, and cannot be checked or kept as "
                         "`" SQL_LOST_DATA_NAME "`: %s. Delete neither; fix the cause, and start again",
-                        member->directory, strerror(error));
+                        member->directory, dgraft_errno_text(error));
     }
     return sql_fail_io(why, error, member->directory) == SQLITE_OK;
 }
@@ -631,7 +632,8 @@ int sql_member_find(const struct sql_start *start, struct sql_queue **queue, str
     } else if (errno == EWOULDBLOCK) {
         code = SQL_FAIL(why, SQLITE_BUSY, "another process is the member, and may still be starting");
     } else {
-        code = SQL_FAIL(why, SQLITE_CANTOPEN, "cannot lock %s: %s", directory, strerror(error != 0 ? error : errno));
+        code = SQL_FAIL(why, SQLITE_CANTOPEN, "cannot lock %s: %s", directory,
+                        dgraft_errno_text(error != 0 ? error : errno));
     }
     if (code != SQLITE_OK) {
         sql_process_close(lock);

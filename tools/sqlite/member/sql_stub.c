@@ -1,6 +1,7 @@
 /* Parses and writes stub files (sql_stub.h). */
 #include "sql_stub.h"
 
+#include "c_locale.h"
 #include "cli_nearest.h"
 #include "draft_file.h"
 #include "min_max.h"
@@ -197,7 +198,7 @@ bool sql_stub_check_new(const struct sql_stub *stub, struct sql_why *why)
     }
 
     const int error = errno;
-    return SQL_FAIL(why, false, "cannot read the key %s: %s; %s", key, strerror(error),
+    return SQL_FAIL(why, false, "cannot read the key %s: %s; %s", key, dgraft_errno_text(error),
                     error == EACCES ? "give this user access to it" : "check the path, or copy the members' key there");
 }
 
@@ -285,7 +286,7 @@ bool sql_stub_read(const char *path, struct sql_stub *stub, struct sql_why *why)
     const int file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     const ssize_t size = file >= 0 ? read(file, bytes, sizeof bytes) : -1;
     if (size < 0) {
-        sql_explain(why, "cannot read it: %s", strerror(errno));
+        sql_explain(why, "cannot read it: %s", dgraft_errno_text(errno));
     }
     if (file >= 0) {
         (void)close(file);
@@ -329,7 +330,7 @@ static bool make_key_link(const char *path, const char *key, char link[PATH_MAX]
 
     const int error = symlink(key, link) == 0 ? 0 : errno;
     return error == 0 || (read_link(link, copy) && strcmp(copy, key) == 0) ||
-           SQL_FAIL(why, false, "cannot make the link %.400s to the key: %s", link, strerror(error));
+           SQL_FAIL(why, false, "cannot make the link %.400s to the key: %s", link, dgraft_errno_text(error));
 }
 
 bool sql_stub_write(const char *path, unsigned mode, const struct sql_stub *stub, struct sql_why *why)
@@ -361,7 +362,7 @@ bool sql_stub_write(const char *path, unsigned mode, const struct sql_stub *stub
 
     const int file = sql_above_stdio(open(path, O_WRONLY | O_CREAT | O_CLOEXEC, mode));
     if (file < 0) {
-        return SQL_FAIL(why, false, "cannot write it: %s", strerror(errno));
+        return SQL_FAIL(why, false, "cannot write it: %s", dgraft_errno_text(errno));
     }
 
     int error = needs_link && !dgraft_draft_sync_name(file, link) ? errno : overwrite(file, text, size);

@@ -1,6 +1,7 @@
 /* Turns what SQLite writes into commands (sql_transaction.h). */
 #include "sql_transaction.h"
 
+#include "c_locale.h"
 #include "min_max.h"
 #include "sql_process.h"
 #include "sql_space.h"
@@ -182,7 +183,7 @@ int sql_transaction_commit(struct sql_transaction *transaction, struct sql_why *
     uint8_t *bytes = malloc(SQL_COMMAND_HEAD_BYTES + room);
     if (bytes == NULL || getrandom(&command.transaction, sizeof command.transaction, 0) < 0) {
         free(bytes);
-        return SQL_FAIL(why, SQL_NOT_DONE, "not committed: %s", strerror(errno));
+        return SQL_FAIL(why, SQL_NOT_DONE, "not committed: %s", dgraft_errno_text(errno));
     }
 
     command.transaction |= 1;

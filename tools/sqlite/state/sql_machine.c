@@ -1,4 +1,5 @@
 /* Opens, replaces and closes the state, and reports its failures (sql_machine.h). */
+#include "c_locale.h"
 #include "sql_machine_parts.h"
 
 #include "min_max.h"
@@ -24,7 +25,7 @@ const char *sql_error_text(int error)
            : error == ENOTSUP ? "the data is from a newer version of dgraft"
            : error == EMFILE  ? "too many open files; " DGRAFT_ADVICE_FILES
            : error == ESTALE  ? "the file was replaced during the transaction"
-                              : strerror(error);
+                              : dgraft_errno_text(error);
 }
 
 static const char *explain(const struct sql_machine *machine, int error, char why[DGRAFT_REPLICA_WHY_BYTES])

@@ -1,10 +1,11 @@
 #include "sql_environment.h"
 
+#include "c_locale.h"
+
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 #include <unistd.h>
 
 /* A program may clear its environment, as the workers of PHP-FPM do, or change its working directory. */
@@ -16,8 +17,8 @@ static struct {
 
 static bool is_true(const char *value)
 {
-    return value != NULL && (strcmp(value, "1") == 0 || strcasecmp(value, "true") == 0 ||
-                             strcasecmp(value, "yes") == 0 || strcasecmp(value, "on") == 0);
+    return value != NULL && (strcmp(value, "1") == 0 || dgraft_same_letters(value, "true") ||
+                             dgraft_same_letters(value, "yes") || dgraft_same_letters(value, "on"));
 }
 
 __attribute__((constructor)) static void note_environment(void)

@@ -8,6 +8,7 @@
  * order fail, instead of losing a commit. */
 #include "sql_file.h"
 
+#include "c_locale.h"
 #include "min_max.h"
 #include "sql_journal.h"
 #include "sql_plain.h"
@@ -16,7 +17,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 #include <utlist.h>
 
 #define SLEEP_FOLLOWS_NS (20 * NS_PER_MS) /* a later sleep is not the busy handler's */
@@ -262,16 +262,16 @@ static int answer_pragma(struct sql_file *file, char **words)
     char status[SQL_STATUS_BYTES] = "";
     const char *answer = status;
     int code = SQLITE_OK;
-    if (strcasecmp(words[1], "dgraft_status") == 0) {
+    if (dgraft_same_letters(words[1], "dgraft_status")) {
         code = call_member(file, (struct sql_call){.kind = SQL_CALL_STATUS, .size = sizeof status}, status);
         status[sizeof status - 1] = '\0';
-    } else if (strcasecmp(words[1], "dgraft_error") == 0) {
+    } else if (dgraft_same_letters(words[1], "dgraft_error")) {
         answer = file->last_error.text;
-    } else if (strcasecmp(words[1], "locking_mode") == 0 && strcasecmp(value, "exclusive") == 0) {
+    } else if (dgraft_same_letters(words[1], "locking_mode") && dgraft_same_letters(value, "exclusive")) {
         sql_log(SQLITE_NOTICE, file->link.path, "locking_mode=EXCLUSIVE is ignored, because other members write, too");
         answer = "normal";
     } else {
-        if (strcasecmp(words[1], "journal_mode") == 0 && strcasecmp(value, "wal") == 0) {
+        if (dgraft_same_letters(words[1], "journal_mode") && dgraft_same_letters(value, "wal")) {
             sql_log(SQLITE_NOTICE, file->link.path, "journal_mode=WAL is ignored; readers never block writers anyway");
         }
         return SQLITE_NOTFOUND;

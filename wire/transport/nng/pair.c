@@ -1,6 +1,7 @@
 /* One transport that is nng for the members, and a UDP transport for clients (pair.h). */
 #include "pair.h"
 
+#include "c_locale.h"
 #include "clock.h"
 #include "pair_address.h"
 #include "time_units.h"
@@ -220,7 +221,7 @@ enum dgraft_status dgraft_pair_open(const struct pair_options *options, struct d
 
     struct pair *pair = join_halves(members, *transport);
     if (pair == NULL) {
-        (void)snprintf(why, why_bytes, "cannot wait for nng and the clients together: %s", strerror(errno));
+        (void)snprintf(why, why_bytes, "cannot wait for nng and the clients together: %s", dgraft_errno_text(errno));
         members->ops->close(members);
         return DGRAFT_STATUS_NO_MEMORY;
     }

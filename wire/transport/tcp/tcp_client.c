@@ -3,6 +3,7 @@
  * If a connection is accepted but not greeted, a balancer may have chosen a member that hangs, or a tunnel may be slow.
  * So after a wait (tcp_max_wait.h), the client keeps it as a *spare* while it tries others, and uses the first one that
  * is greeted. */
+#include "c_locale.h"
 #include "tcp_links.h"
 
 #include "min_max.h"
@@ -333,7 +334,7 @@ enum dgraft_status dgraft_tcp_client_open(struct dgraft_transport **out, char *w
     *client = (struct tcp_client){.transport = {.ops = &ops, .datagram_bytes_max = TCP_CLIENT_BYTES},
                                   .links = {.ending = note_ending, .sort_item = sort_item}};
     if (!dgraft_tcp_links_open(&client->links, LINKS_MAX)) {
-        (void)snprintf(why, why_bytes, "cannot prepare for TCP connections: %s", strerror(errno));
+        (void)snprintf(why, why_bytes, "cannot prepare for TCP connections: %s", dgraft_errno_text(errno));
         tcp_close(&client->transport);
         return DGRAFT_STATUS_NETWORK;
     }

@@ -1,4 +1,5 @@
 /* The udp transport: opening, peers, closing. udp_send.c sends and udp_receive.c receives. */
+#include "c_locale.h"
 #include "sparse_memory.h"
 #include "udp_parts.h"
 
@@ -272,7 +273,7 @@ static enum dgraft_status bind_failed(const char *listen, char *why, size_t why_
         snprintf(why, why_bytes, "no permission to listen on %.80s: take a port above 1023", listen);
         return DGRAFT_STATUS_NETWORK;
     default:
-        snprintf(why, why_bytes, "cannot listen on %.80s: %s", listen, strerror(errno));
+        snprintf(why, why_bytes, "cannot listen on %.80s: %s", listen, dgraft_errno_text(errno));
         return DGRAFT_STATUS_NETWORK;
     }
 }
@@ -281,7 +282,7 @@ static enum dgraft_status bind_failed(const char *listen, char *why, size_t why_
 static enum dgraft_status socket_failed(const char *purpose, char *why, size_t why_bytes)
 {
     (void)snprintf(why, why_bytes, "cannot make a UDP socket%s%.80s: %s%s", purpose[0] != 0 ? " for " : "", purpose,
-                   strerror(errno),
+                   dgraft_errno_text(errno),
                    errno == EMFILE ? "; let this process open more files: `ulimit -n`, or LimitNOFILE= of its service"
                                    : "");
     return DGRAFT_STATUS_NETWORK;

@@ -4,6 +4,7 @@
  * of udp_path.c test it, and a peer that did not answer the last one is sent datagrams directly. Small datagrams,
  * including heartbeats and votes, are always sent directly. If the group fails, entries are delayed for a moment, but
  * no leader is deposed. */
+#include "c_locale.h"
 #include "udp_parts.h"
 
 #include <errno.h>
@@ -94,7 +95,7 @@ static enum dgraft_status listen_failed(const char *text, char *why, size_t why_
                  text);
         return DGRAFT_STATUS_NETWORK;
     default:
-        snprintf(why, why_bytes, "cannot listen to the group %.80s: %s", text, strerror(errno));
+        snprintf(why, why_bytes, "cannot listen to the group %.80s: %s", text, dgraft_errno_text(errno));
         return DGRAFT_STATUS_NETWORK;
     }
 }

@@ -2,12 +2,28 @@
 #include "min_max.h"
 #include "udp_parts.h"
 
+#include <locale.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <string.h>
 
 #define HOST_BYTES_MAX     255u
 #define DEBIAN_OWN_ADDRESS 0x7f000101u /* 127.0.1.1 */
+
+/* Returns the English text for an error of getaddrinfo, whatever the program's locale is. */
+static const char *lookup_error_text(int error)
+{
+    const locale_t plain = newlocale(LC_ALL_MASK, "C", (locale_t)0);
+    if (plain == (locale_t)0) {
+        return "the lookup has failed";
+    }
+
+    const locale_t own = uselocale(plain);
+    const char *text = gai_strerror(error);
+    (void)uselocale(own);
+    freelocale(plain);
+    return text;
+}
 
 /* Splits a text into host and port. Returns false and a sentence if it has another form. */
 static bool split(const char *text, char host[HOST_BYTES_MAX + 1], const char **port, char *why, size_t why_bytes)
@@ -109,7 +125,7 @@ static enum dgraft_status look_up(const char *text, int family, int flags, enum 
     struct addrinfo *list = NULL;
     int error = getaddrinfo(host, port, &hints, &list);
     if (error != 0) {
-        snprintf(why, why_bytes, "the host in %.80s is unknown: %s", text, gai_strerror(error));
+        snprintf(why, why_bytes, "the host in %.80s is unknown: %s", text, lookup_error_text(error));
         return error == EAI_NONAME || flags == 0 ? DGRAFT_STATUS_NOT_FOUND : DGRAFT_STATUS_ADDRESS;
     }
 

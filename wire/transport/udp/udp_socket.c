@@ -1,4 +1,5 @@
 /* Sets options of sockets, reads their addresses, and replaces the socket if the host has lost its address. */
+#include "c_locale.h"
 #include "udp_parts.h"
 
 #include <dgraft/advice.h>
@@ -178,7 +179,7 @@ void dgraft_udp_listen_move(struct dgraft_udp *udp, const struct dgraft_address 
             dgraft_udp_report(udp,
                               "cannot listen for TCP at this node's new address: %s. Clients can use only UDP there, "
                               "and the node keeps trying",
-                              strerror(errno));
+                              dgraft_errno_text(errno));
         }
         dgraft_udp_names_remove(udp->names, udp->self);
     }

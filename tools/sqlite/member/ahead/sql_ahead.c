@@ -1,5 +1,6 @@
 #include "sql_ahead.h"
 
+#include "c_locale.h"
 #include "only_voter.h"
 #include "replica_bookmark.h"
 #include "sql_search.h"
@@ -69,7 +70,7 @@ static int keep(const char *path, const char *directory, const char *name, const
                     cause, directory);
     } else {
         sql_explain(&why, "%s. The file cannot be kept as `" SQL_LOST_DATA_NAME "` (%s): copy %s/%s now", cause,
-                    strerror(error), directory, name);
+                    dgraft_errno_text(error), directory, name);
     }
 
     sql_log(SQLITE_WARNING, path, why.text);
