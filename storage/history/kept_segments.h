@@ -7,6 +7,7 @@
 
 struct kept_limits {
     uint64_t wall_ns;
+    uint64_t log_time_ns;     /* later than wall_ns if that clock is behind */
     uint64_t reserve_bytes;   /* must stay free for the log and its snapshots */
     struct log_breaks breaks; /* from dgraft_kept_breaks */
 };

@@ -49,6 +49,8 @@ struct rig_cluster {
     uint32_t lose_of_8;                   /* of every 8 datagrams so many are lost */
     uint64_t dice;
     dgraft_time_ns now_ns;
+    uint64_t wall_offset_ns;       /* the time of day is now_ns plus this */
+    bool lacks_clock;              /* the time of day is 0 */
     uint64_t chains[RIG_COMMANDS]; /* after so many commands */
     uint64_t proposed;
     uint32_t payload_bytes;          /* of a command, at least 8 */

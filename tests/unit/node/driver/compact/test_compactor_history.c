@@ -38,13 +38,18 @@ static void write_entries(void)
     rig_run(&cluster, 300);
 }
 
-static void keep_for_ten_seconds(void)
+static void start_cluster(void)
 {
     rig_open(&cluster, 3, 10, 0, 65536);
     cluster.payload_bytes = 1000;
     cluster.nodes[1].options.storage.keep_log_ns = 10000 * RIG_MS;
     cluster.nodes[1].options.sink.log = count_warning;
     rig_start_all(&cluster);
+}
+
+static void keep_for_ten_seconds(void)
+{
+    start_cluster();
     write_entries();
     cr_assert(history().first == 1 && history().kept_segments > 5);
     cr_assert_gt(rig_status(&cluster, 2).history.first, 40);
@@ -280,6 +285,110 @@ Test(kept_log, knows_when_a_span_ends_although_its_last_segments_have_no_commits
     restart_first();
     const struct dgraft_history_spans earlier = rig_status(&cluster, 1).earlier_history;
     cr_assert(earlier.count == 1 && earlier.items[0].last_wall_ns > written_ns);
+}
+
+#define DAY_NS   (86400000 * RIG_MS)
+#define TODAY_NS (20820 * DAY_NS) /* in 2027 */
+
+TestSuite(wrong_clock, .init = start_cluster, .fini = close_cluster);
+
+static void write_entries_at(uint64_t wall_offset_ns)
+{
+    cluster.wall_offset_ns = wall_offset_ns;
+    write_entries();
+    cr_assert_gt(history().kept_segments, 5);
+}
+
+/* Sets the clock right. All history must stay for a while, and then go. */
+static void expect_history_at(uint64_t wall_offset_ns)
+{
+    const struct dgraft_history before = history();
+    cluster.lacks_clock = false;
+    cluster.wall_offset_ns = wall_offset_ns;
+    rig_run(&cluster, 3000);
+    cr_assert(history().first == before.first && history().kept_segments == before.kept_segments);
+    rig_run(&cluster, 9000);
+    cr_assert(history().kept_segments == 0 && warnings == 0);
+}
+
+Test(wrong_clock, at_a_start_in_1970_erases_no_history)
+{
+    write_entries_at(TODAY_NS);
+    cluster.wall_offset_ns = 0;
+    restart_first();
+    rig_run(&cluster, 2000);
+    expect_history_at(TODAY_NS);
+}
+
+Test(wrong_clock, that_is_set_back_for_seconds_erases_no_history)
+{
+    write_entries_at(TODAY_NS);
+    cluster.wall_offset_ns = TODAY_NS - DAY_NS;
+    rig_run(&cluster, 3000);
+    expect_history_at(TODAY_NS);
+}
+
+Test(wrong_clock, that_is_behind_the_log_time_does_not_date_segments)
+{
+    cluster.wall_offset_ns = TODAY_NS;
+    rig_commit(&cluster, 1);
+    write_entries_at(TODAY_NS - DAY_NS);
+    expect_history_at(TODAY_NS);
+}
+
+Test(wrong_clock, in_1970_erases_no_history_if_the_log_time_is_a_day_old)
+{
+    cluster.wall_offset_ns = TODAY_NS - DAY_NS;
+    rig_commit(&cluster, 1);
+    write_entries_at(0);
+    expect_history_at(TODAY_NS);
+}
+
+Test(wrong_clock, in_1970_erases_no_history_if_the_log_time_stems_from_it)
+{
+    write_entries_at(0);
+    expect_history_at(TODAY_NS);
+}
+
+static bool keep_write(void *context, size_t which)
+{
+    (void)context, (void)which;
+    return true;
+}
+
+Test(wrong_clock, that_is_corrected_between_two_starts_erases_no_history)
+{
+    write_entries_at(0);
+    rig_kill(&cluster, 1, keep_write, NULL); /* the stamps are not synced */
+    cluster.wall_offset_ns = TODAY_NS;
+    MUST(rig_start(&cluster, 1, &why));
+    rig_run(&cluster, 100);
+    cr_assert_eq(history().first, 1);
+    expect_history_at(TODAY_NS);
+}
+
+/* There are more segments than one job stamps. */
+Test(wrong_clock, of_0_erases_no_history_and_lets_the_node_rest)
+{
+    cluster.lacks_clock = true;
+    while (history().kept_segments <= 65) {
+        rig_commit(&cluster, 3);
+    }
+    restart_first();
+    rig_run(&cluster, 2000);
+    cr_assert(history().first == 1 && history().kept_segments > 65);
+    expect_history_at(TODAY_NS);
+}
+
+Test(wrong_clock, that_was_ahead_holds_history_until_that_date)
+{
+    write_entries_at(TODAY_NS + DAY_NS);
+    cluster.wall_offset_ns = TODAY_NS;
+    rig_run(&cluster, 12000);
+    cr_assert_eq(history().first, 1);
+    cluster.wall_offset_ns = TODAY_NS + DAY_NS;
+    rig_run(&cluster, 2000);
+    cr_assert_eq(history().kept_segments, 0);
 }
 
 /* Gives a new disk the log of a restore, and starts it. */
