@@ -6,9 +6,11 @@
 
 #include <stdlib.h>
 
-#define BEGIN_NS  (1000 * NS_PER_S) /* the same with and without the other acts */
-#define POLL_NS   (50 * NS_PER_MS)
-#define SETTLE_NS (15 * NS_PER_S)
+#define BEGIN_NS   (1000 * NS_PER_S) /* the same with and without the other acts */
+#define POLL_NS    (50 * NS_PER_MS)
+#define SETTLE_NS  (15 * NS_PER_S)
+#define DATE_NS    (1800000000 * NS_PER_S) /* in 2027 */
+#define CLOCK_SEED UINT64_C(0x636c6f636b736574)
 
 static void draw_plan(struct sim_life_plan *plan, struct sim_random *random)
 {
@@ -232,6 +234,11 @@ bool sim_life_run(struct sim_run *run, struct sim_random *random, struct sim_cal
     world->callers = callers;
     world->now_ns = run->trace.now_ns = BEGIN_NS;
     draw_plan(&world->plan, world->random);
+    world->clock_random.state = run->options.seed ^ CLOCK_SEED;
+    if (world->plan.keeps_log && callers == NULL && sim_random_chance(&world->clock_random, SIM_PERCENT(50))) {
+        world->plan.date_ns = DATE_NS;
+    }
+
     const bool holds = sim_life_world_open(world) && story(world);
     sim_life_world_close(world);
     run->now_ns += world->now_ns - BEGIN_NS;

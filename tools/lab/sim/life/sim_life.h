@@ -17,6 +17,8 @@
  *   I-DATA     Every state that gets a command has the data from before the first start.
  *   I-BACKUP   A backup has a prefix of the committed commands, with all that were DONE before it began.
  *   I-RESTORE  A restore from a directory gives the commands of its whole log up to the chosen point, committed or not.
+ *   I-HISTORY  A member removes kept segments only for lack of space, even if its clock starts at 1970: no run lasts as
+ *              long as it is to keep them.
  *   L-OPEN     A start or a restore fails only for a fault that it has met, or for a point that the files do not reach.
  *              Soon after the faults, every member is healthy, votes, and has all commands. */
 #ifndef SIM_LIFE_H
@@ -102,9 +104,12 @@ struct sim_life_member {
     struct node_system system;
     struct sim_disk *disk;
     struct dgraft_fs_ops disk_ops;
-    uint64_t disk_bytes; /* UINT64_MAX: no limit */
-    uint32_t listed;     /* its list has the members up to this one; 0: it is not to run */
+    int (*remove_file)(struct dgraft_fs *fs, const char *path); /* the disk's own `unlink` */
+    uint64_t disk_bytes;                                        /* UINT64_MAX: no limit */
+    uint32_t listed; /* its list has the members up to this one; 0: it is not to run */
     bool has_lost_disk;
+    bool has_unset_clock;        /* its time of day is in 1970 */
+    bool had_disk_limit;         /* at some time since its process began */
     bool is_from_state;          /* it was restored from its state, and has synced no commit since */
     bool says_lost;              /* it has the option `directory_lost` */
     struct restoring *restoring; /* NULL unless it is being restored */
@@ -124,6 +129,7 @@ struct sim_life_plan {
     bool has_is_empty;
     bool has_earlier_data; /* the only founder's state does not begin empty */
     bool keeps_log;
+    uint64_t date_ns; /* what a clock that is set adds to the world's time; 0: no clock is ever set */
     struct sim_disk_rates disk;
     uint32_t syncs;         /* commits that are durable at once */
     uint32_t struck_starts; /* starts and restores that a power failure or a full disk awaits */
@@ -136,6 +142,7 @@ struct sim_life_plan {
 struct sim_life_world {
     struct sim_run *run;
     struct sim_random *random;
+    struct sim_random clock_random;
     struct sim_life_plan plan;
     struct sim_queue queue;
     struct sim_network network;
@@ -182,6 +189,12 @@ static inline uint64_t sim_life_clock_ns(const struct sim_life_member *member)
 {
     const uint64_t now_ns = member->world->now_ns + member->process.skipped_ns;
     return dgraft_max(now_ns, member->process.busy_until_ns);
+}
+
+/* Returns the member's time of day at this time of the world. */
+static inline uint64_t sim_life_wall_ns(const struct sim_life_member *member, uint64_t now_ns)
+{
+    return member->has_unset_clock ? now_ns : member->world->plan.date_ns + now_ns;
 }
 
 /* sim_life.c. These return false after a finding. */

@@ -65,6 +65,8 @@ void sim_life_spawn(struct sim_life_member *member, void (*run)(void *member))
     member->process = (struct sim_life_process){.runs = true, .turn_ns = UINT64_MAX};
     member->state = member->committed;
     member->disk->full_seen = 0;
+    member->has_unset_clock = sim_random_chance(&member->world->clock_random, SIM_PERCENT(50));
+    member->had_disk_limit = false;
     sim_life_measure(member);
     dgraft_sim_task_start(&member->process.task, run, member);
 }
@@ -180,7 +182,7 @@ void sim_life_step(struct sim_life_member *member, enum sim_life_event event)
         (void)dgraft_driver_file_work(process->driver);
     } else if (event == SIM_LIFE_TURN) {
         process->turn_ns = UINT64_MAX;
-        sim_turn(world->run, process->driver, world->now_ns, world->now_ns);
+        sim_turn(world->run, process->driver, world->now_ns, sim_life_wall_ns(member, world->now_ns));
     }
     if (event == SIM_LIFE_TURN || event == SIM_LIFE_RESUME) {
         resume_task(member);

@@ -1,7 +1,9 @@
 /* The system on which a member of the act "life" runs (sim_life.h). Member N has the address 10.0.0.N. */
+#include "file_names.h"
 #include "min_max.h"
 #include "sim_life.h"
 
+#include <string.h>
 #include <tcp_address.h>
 
 #define INBOX_MAX     512u
@@ -15,6 +17,11 @@ void sim_life_address(dgraft_node_id id, char text[SIM_LIFE_TEXT_BYTES])
 static dgraft_time_ns read_clock(void *context)
 {
     return sim_life_clock_ns(context);
+}
+
+static uint64_t read_wall_clock(void *context)
+{
+    return sim_life_wall_ns(context, sim_life_clock_ns(context));
 }
 
 static bool draw_number(void *context, uint64_t *number)
@@ -113,6 +120,7 @@ void sim_life_measure(struct sim_life_member *member)
         member->disk->free_bytes = UINT64_MAX;
         return;
     }
+    member->had_disk_limit = true;
     const uint64_t used = dgraft_sim_disk_used_bytes(member->disk);
     member->disk->free_bytes = dgraft_sub_or_zero(member->disk_bytes, used);
 }
@@ -125,6 +133,16 @@ static int64_t read_free_bytes(struct dgraft_fs *fs, int file)
     return member->disk_bytes == UINT64_MAX ? INT64_C(1) << 40 : (int64_t)member->disk->free_bytes;
 }
 
+static int remove_file(struct dgraft_fs *fs, const char *path)
+{
+    const struct sim_life_member *member = owner_of(fs);
+    const bool is_kept = strstr(path, "/" DGRAFT_KEPT_FOLDER "/log-") != NULL;
+    if (is_kept && !member->had_disk_limit) {
+        sim_life_fail(member, "I-HISTORY", "removes %s before its time", path);
+    }
+    return member->remove_file(fs, path);
+}
+
 bool sim_life_mount(struct sim_life_member *member, struct sim_disk *disk)
 {
     if (disk == NULL) {
@@ -135,6 +153,10 @@ bool sim_life_mount(struct sim_life_member *member, struct sim_disk *disk)
     member->disk = disk;
     member->disk_bytes = UINT64_MAX;
     member->disk_ops = *disk->fs.ops;
+    if (disk->fs.ops->unlink != remove_file) { /* a copy of a disk has the functions of its member */
+        member->remove_file = disk->fs.ops->unlink;
+    }
+    member->disk_ops.unlink = remove_file;
     member->disk_ops.free_bytes = read_free_bytes;
     member->disk_ops.describe = dgraft_sim_disk_describe;
     disk->fs.ops = &member->disk_ops;
@@ -145,7 +167,7 @@ bool sim_life_mount(struct sim_life_member *member, struct sim_disk *disk)
                                           .fs = &disk->fs,
                                           .now_ns = read_clock,
                                           .driver_ns = read_clock,
-                                          .wall_ns = read_clock,
+                                          .wall_ns = read_wall_clock,
                                           .draw = draw_number,
                                           .open_udp = open_socket,
                                           .await_datagram = await_datagram,

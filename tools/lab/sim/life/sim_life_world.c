@@ -149,6 +149,8 @@ static void cause_fault(struct sim_life_world *world)
 {
     struct sim_life_member *member = &world->members[sim_random_between(world->random, 1, world->size)];
     const uint64_t kind = sim_random_below(world->random, 10);
+
+    member->has_unset_clock = sim_random_chance(&world->clock_random, SIM_PERCENT(30));
     if (kind < 2) {
         sim_life_crash(member, draw_crash(world));
     } else if (kind == 2 && member->process.runs) {
