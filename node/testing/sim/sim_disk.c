@@ -394,6 +394,7 @@ static ssize_t fs_pwritev(struct dgraft_fs *fs, int file, const struct iovec *pi
         inode->now_size = offset + size;
     }
 
+    last = last || dgraft_sim_disk_tear_overwrite(disk, inode, offset, offset + size);
     report_change(disk);
     return last ? -EIO : (ssize_t)size;
 }

@@ -89,6 +89,7 @@ struct sim_disk {
     uint64_t volume_bytes;       /* `free_bytes` is what the files leave of this; 0: the owner sets it */
     uint64_t foreign_bytes;      /* what other programs take of that volume */
     uint64_t crash_in;           /* the power fails during this change from now on; 0: never */
+    uint32_t torn_overwrites;    /* of a million writes over old data: the power fails when one sector is missing */
     uint32_t failing_syncs;      /* how many of the next syncs fail, and lose what they should have written */
     uint32_t sync_failures_seen; /* how many did, since its owner set it to 0 */
     uint32_t refused_opens;      /* of a million, for lack of descriptors; only while `free_bytes` has a bound */

@@ -4,6 +4,9 @@
 
 #include <string.h>
 
+/* More than a save of `state` changes, so that `torn_overwrites` aims at batches in reused segments. */
+#define OVERWRITE_SECTORS_MIN 3u
+
 /* Which of a file's unsynced blocks survive a power failure. */
 enum survival { SURVIVES_NOTHING, SURVIVES_ALL, SURVIVES_SOME, SURVIVES_FRONT };
 
@@ -44,6 +47,40 @@ static void tear_file(struct sim_disk *disk, struct sim_inode *inode)
     if (kept > 0 && lost > 0) {
         disk->counts[SIM_FAULT_DISK_TORN]++;
     }
+}
+
+static bool replaces_data(const struct sim_inode *inode, uint64_t at)
+{
+    static const uint8_t zeros[SIM_SECTOR_BYTES];
+    return memcmp(inode->disk + at, zeros, sizeof zeros) != 0 && memcmp(inode->now + at, zeros, sizeof zeros) != 0 &&
+           memcmp(inode->now + at, inode->disk + at, sizeof zeros) != 0;
+}
+
+bool dgraft_sim_disk_tear_overwrite(struct sim_disk *disk, struct sim_inode *inode, uint64_t begin, uint64_t end)
+{
+    const uint64_t first = begin - begin % SIM_SECTOR_BYTES;
+    uint64_t replaced = 0;
+    uint64_t missing = 0;
+    if (!sim_random_chance(&disk->random, disk->torn_overwrites)) {
+        return false;
+    }
+
+    for (uint64_t at = first; at < end; at += SIM_SECTOR_BYTES) {
+        if (replaces_data(inode, at) && sim_random_below(&disk->random, ++replaced) == 0) {
+            missing = at;
+        }
+    }
+    if (replaced < OVERWRITE_SECTORS_MIN) {
+        return false;
+    }
+
+    for (uint64_t at = first; at < end; at += SIM_SECTOR_BYTES) {
+        if (at != missing) {
+            memcpy(inode->disk + at, inode->now + at, SIM_SECTOR_BYTES);
+        }
+    }
+    disk->crashed = true;
+    return true;
 }
 
 static void change_on_disk(struct sim_disk *disk, const struct sim_name_change *change)

@@ -15,4 +15,7 @@ int dgraft_sim_disk_add_slot(struct sim_disk *disk);
 /* Frees an inode if it has neither a name nor a handle. */
 void dgraft_sim_disk_forget_unnamed(struct sim_disk *disk);
 
+/* Follows a write of this range. Returns true if the power has failed, by `torn_overwrites`. */
+bool dgraft_sim_disk_tear_overwrite(struct sim_disk *disk, struct sim_inode *inode, uint64_t begin, uint64_t end);
+
 #endif

@@ -523,6 +523,7 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
     sim_durable_draw(run);
     sim_loss_draw(run);
     sim_volume_draw(run);
+    sim_plan_draw_payload(run);
     if (sim_manner_lacks_usual_cluster(&options->manner)) {
         run->check.trace = &run->trace;
         (void)(sim_stored(run) && sim_life(run) && sim_callers(run) && sim_stored_space(run));

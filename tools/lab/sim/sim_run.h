@@ -98,6 +98,7 @@ struct sim_plan {
     uint64_t turn_slack_ns;  /* a turn may be late by up to this */
     uint64_t fault_every_ns; /* mean time between faults; 0: none */
     uint32_t crash_in_write;
+    uint32_t torn_overwrites; /* as in struct sim_disk */
     uint32_t crash_in_open;
     uint64_t client_every_ns;
     uint64_t session_every_ns; /* clients that retry in sessions */
@@ -105,6 +106,8 @@ struct sim_plan {
     uint32_t reads;            /* of all operations */
     uint32_t large;            /* commands larger than a datagram */
     uint32_t bursts;           /* many at once */
+    enum sim_payload payload;  /* of the commands outside sessions, during the faults */
+    uint32_t payload_bytes;    /* of each of them, unless they are plain */
     uint32_t drift_ppm;        /* of clocks */
     bool leases;
     uint64_t write_stall_ns; /* 0: a leader with a slow disk does not step aside */
@@ -422,6 +425,8 @@ enum sim_plan_kind {
 
 /* sim_plan.c */
 void sim_plan_draw(struct sim_plan *plan, struct sim_random *random, uint32_t nodes);
+/* Changes the plan of some seeds, so that torn writes keep their CRC32C. The acts must have been drawn. */
+void sim_plan_draw_payload(struct sim_run *run);
 
 /* sim_snapshots.c */
 void sim_snapshots_draw(struct sim_plan *plan, struct sim_random *random);

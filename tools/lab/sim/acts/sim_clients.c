@@ -85,7 +85,8 @@ static void released(void *context)
     memset(operation->payload, 0xdd, operation->payload_bytes);
 }
 
-struct sim_operation *sim_propose(struct sim_run *run, struct sim_node *node, uint32_t payload_bytes)
+static struct sim_operation *propose_payload(struct sim_run *run, struct sim_node *node, enum sim_payload payload,
+                                             uint32_t payload_bytes)
 {
     struct sim_operation *operation = sim_operation_new(run, node);
     if (operation == NULL || (operation->payload = malloc(payload_bytes)) == NULL) {
@@ -101,14 +102,19 @@ struct sim_operation *sim_propose(struct sim_run *run, struct sim_node *node, ui
         operation->on_time = operation->on_time && run->nodes[id].slept_at_ns == 0; /* any node may append it */
     }
 
-    const struct sim_command command = {.operation = operation->number, .key = operation->key, .bytes = payload_bytes};
+    if (payload == SIM_PAYLOAD_EQUAL) {
+        operation->key = 0;
+    }
+
+    const struct sim_command command = {
+        .operation = operation->number, .key = operation->key, .bytes = payload_bytes, .payload = payload};
     sim_command_encode(&command, operation->payload);
     const size_t front = (size_t)sim_random_below(&run->random, payload_bytes);
     operation->pieces[0] = (struct iovec){.iov_base = operation->payload, .iov_len = front};
     operation->pieces[1] = (struct iovec){.iov_base = operation->payload + front, .iov_len = payload_bytes - front};
     operation->proposal = (struct dgraft_proposal){.pieces = operation->pieces,
                                                    .piece_count = 2,
-                                                   .tag = (uint16_t)operation->key,
+                                                   .tag = sim_command_tag(&command),
                                                    .context = operation,
                                                    .answered = answered,
                                                    .released = released};
@@ -127,6 +133,11 @@ struct sim_operation *sim_propose(struct sim_run *run, struct sim_node *node, ui
 
     sim_node_plan_turn(node, run->now_ns);
     return operation;
+}
+
+struct sim_operation *sim_propose(struct sim_run *run, struct sim_node *node, uint32_t payload_bytes)
+{
+    return propose_payload(run, node, SIM_PAYLOAD_PLAIN, payload_bytes);
 }
 
 static void read_ready(void *context, enum dgraft_status status, dgraft_node_id leader)
@@ -226,6 +237,18 @@ static uint32_t draw_bytes(struct sim_run *run)
            (uint32_t)sim_random_below(random, sim_random_chance(random, SIM_PERCENT(10)) ? 1400 : 120);
 }
 
+static void propose_drawn(struct sim_run *run, struct sim_node *node)
+{
+    const enum sim_payload payload = run->plan.payload;
+    const bool fits_in_tag = run->operation_count < UINT16_MAX;
+
+    if (payload == SIM_PAYLOAD_PLAIN || !fits_in_tag) {
+        sim_propose(run, node, draw_bytes(run));
+        return;
+    }
+    propose_payload(run, node, payload, run->plan.payload_bytes);
+}
+
 /* Chooses a node for a client: most clients know the leader; some do not, or use an old one. */
 struct sim_node *sim_chosen_node(struct sim_run *run)
 {
@@ -260,7 +283,7 @@ void sim_client(struct sim_run *run)
             if (sim_random_chance(&run->random, run->plan.reads)) {
                 sim_read(run, node);
             } else {
-                sim_propose(run, node, draw_bytes(run));
+                propose_drawn(run, node);
             }
         }
     }

@@ -65,7 +65,7 @@ static size_t apply_command(void *state, const void *command, size_t size, void 
     struct sim_replica *replica = state;
     struct sim_command decoded;
     (void)result;
-    if (sim_command_decode(command, (uint32_t)size, &decoded)) {
+    if (sim_command_decode(command, (uint32_t)size, replica->entry->tag, &decoded)) {
         dgraft_replica_reply(&decoded.operation, sizeof decoded.operation);
     }
 

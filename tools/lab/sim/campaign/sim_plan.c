@@ -1,6 +1,9 @@
 /* Draws the size of a run, its faults and its duration from the seed. */
 #include "sim_run.h"
 
+#define PAYLOAD_SEED       UINT64_C(0x7061796c6f616473)
+#define BATCH_HEADER_BYTES 128u
+
 /* Half of the seeds do not have a given fault at all, because one fault may hide the effects of another. */
 static uint32_t draw_rate(struct sim_random *random, uint32_t most)
 {
@@ -75,4 +78,48 @@ void sim_plan_draw(struct sim_plan *plan, struct sim_random *random, uint32_t no
     plan->small_bytes = sim_random_chance(random, SIM_PERCENT(50)) ? 1024 : 64;
     plan->cache_bytes = sim_random_chance(random, SIM_PERCENT(50)) ? 0 : 4096;
     plan->spares = (uint32_t)sim_random_below(random, 4);
+}
+
+/* Records as long as a batch's header, or twice as long, often lie where those of the segment's last use did. A tear
+ * needs a batch of several sectors, so they come in bursts. */
+static void plan_equal_commands(struct sim_plan *plan, struct sim_random *random)
+{
+    const uint32_t record_bytes = BATCH_HEADER_BYTES * (uint32_t)sim_random_between(random, 1, 2);
+
+    plan->payload_bytes = record_bytes - DGRAFT_RECORD_HEADER_BYTES;
+    plan->bursts = SIM_PERCENT(30);
+    plan->session_every_ns *= 20; /* their commands have other sizes */
+}
+
+void sim_plan_draw_payload(struct sim_run *run)
+{
+    struct sim_plan *plan = &run->plan;
+    struct sim_random random = {.state = run->options.seed ^ PAYLOAD_SEED}; /* the other seeds stay as they are */
+    if (!sim_random_chance(&random, SIM_PERCENT(25))) {
+        return;
+    }
+
+    /* Only snapshots let the log reuse segments, and a replica's commands have no tags. */
+    const enum sim_payload payload =
+        (enum sim_payload)sim_random_between(&random, SIM_PAYLOAD_EQUAL, SIM_PAYLOAD_RAW_ROWS);
+    if ((payload != SIM_PAYLOAD_RAW_ROWS && plan->snapshots.every == 0) ||
+        (payload == SIM_PAYLOAD_EQUAL && sim_does(run, SIM_ACT_CALLS))) {
+        return;
+    }
+
+    plan->payload = payload;
+    plan->disk.block_bytes = 512;
+    plan->segment_bytes = 32768; /* the first 8 KiB of a reused one are cleared */
+    if (payload == SIM_PAYLOAD_EQUAL) {
+        plan_equal_commands(plan, &random);
+    } else {
+        plan->payload_bytes = SIM_ROW_BYTES * (uint32_t)sim_random_between(&random, 200, 400);
+    }
+
+    /* A start shortens the segment, which is then not reused. So crashes at any write suit only tears over zeros. */
+    if (payload == SIM_PAYLOAD_RAW_ROWS) {
+        plan->crash_in_write = (uint32_t)sim_random_between(&random, SIM_PERCENT(2), SIM_PERCENT(6));
+    } else {
+        plan->torn_overwrites = SIM_PERCENT(50);
+    }
 }

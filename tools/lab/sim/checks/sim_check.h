@@ -63,6 +63,7 @@ struct sim_ghost {
     dgraft_index before_last;
     dgraft_index unsynced_keep; /* the least that a batch under way then would have kept */
     uint32_t unsynced_count;
+    uint64_t unsynced_number; /* the highest of a batch that was under way at any crash */
     bool running;
     uint64_t initial_disk_id; /* of the disk that it had as an initial member; 0: it was none, or unknown */
     uint64_t store;           /* of its present disk; 0: unknown */

@@ -149,6 +149,9 @@ static bool read_records(struct sim_check *check, dgraft_node_id node, const str
     dgraft_term before = batch->keep == 0 ? 0 : ghost->terms[batch->keep];
     size_t left = (size_t)(batch->length - DGRAFT_BATCH_HEADER_BYTES);
 
+    /* A torn batch may pass all its CRC32Cs. Recovery may sync it, but its copy would have a higher number. */
+    const bool may_be_torn = !ghost->running && batch->number <= ghost->unsynced_number;
+
     for (uint32_t i = 0; i < batch->count; i++) {
         struct dgraft_record record;
         struct sim_command command = {0};
@@ -158,12 +161,16 @@ static bool read_records(struct sim_check *check, dgraft_node_id node, const str
         if (refusal != DGRAFT_ACCEPT && !ghost->running) {
             return false; /* recovery synced the torn tail together with the data before it */
         }
-        if (refusal != DGRAFT_ACCEPT || record.entry.index != batch->first + i) {
+        if (refusal != DGRAFT_ACCEPT) {
             return sim_check_fail(check, "I-DUR: node %u syncs a batch whose record %u is %s", node, i,
                                   dgraft_refusal_name(refusal));
         }
+        if (record.entry.index != batch->first + i) {
+            return !may_be_torn &&
+                   sim_check_fail(check, "I-DUR: node %u syncs a batch whose record %u is an old one", node, i);
+        }
         if (record.entry.kind == DGRAFT_ENTRY_COMMAND && !sim_record_command(&record, &command, &session)) {
-            return sim_check_fail(check, "I-DUR: node %u syncs a command that nobody proposed", node);
+            return !may_be_torn && sim_check_fail(check, "I-DUR: node %u syncs a command that nobody proposed", node);
         }
         const struct sim_entry entry = {
             .term = record.entry.term,
@@ -358,6 +365,7 @@ static bool batch_unsynced(struct sim_check *check, dgraft_node_id node, const s
     struct sim_ghost *ghost = &check->ghosts[node];
 
     (void)records;
+    ghost->unsynced_number = dgraft_max(batch->number, ghost->unsynced_number);
     if (ghost->unsynced_count++ == 0 || batch->keep < ghost->unsynced_keep) {
         ghost->unsynced_keep = batch->keep;
     }

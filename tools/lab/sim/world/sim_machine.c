@@ -8,36 +8,74 @@
 #include <string.h>
 #include <xxhash.h>
 
-static uint8_t filler(uint64_t operation, uint32_t at)
+/* Returns the number that a command's bytes are computed from. */
+static uint64_t written_operation(const struct sim_command *command)
 {
-    return (uint8_t)(operation * 31u + at * 7u);
+    return command->payload == SIM_PAYLOAD_EQUAL ? 0 : command->operation;
+}
+
+/* Writes the row that begins at `at`. Returns how much of it belongs to the payload. */
+static size_t fill_row(const struct sim_command *command, uint32_t at, uint8_t row[SIM_ROW_BYTES])
+{
+    const uint64_t operation = written_operation(command);
+
+    switch (command->payload) {
+    case SIM_PAYLOAD_PLAIN:
+    case SIM_PAYLOAD_EQUAL:
+        for (uint32_t i = 0; i < SIM_ROW_BYTES; i++) {
+            row[i] = (uint8_t)(operation * 31u + (at + i) * UINT64_C(7));
+        }
+        break;
+    case SIM_PAYLOAD_ROWS:
+        dgraft_put_u32(row, (uint32_t)(operation << 16 | at));
+        dgraft_put_u32(row + 4, dgraft_crc32c(0, row, 4));
+        break;
+    case SIM_PAYLOAD_RAW_ROWS:
+        dgraft_put_u32(row, (uint32_t)(operation << 16 | at));
+        dgraft_put_u32(row + 4, ~dgraft_crc32c(UINT32_MAX, row, 4));
+        break;
+    }
+    return dgraft_min(command->bytes - at, SIM_ROW_BYTES);
 }
 
 void sim_command_encode(const struct sim_command *command, uint8_t *out)
 {
-    dgraft_put_u64(out, command->operation);
-    dgraft_put_u32(out + 8, command->key);
+    dgraft_put_u64(out, written_operation(command));
+    dgraft_put_u16(out + 8, (uint16_t)command->key);
+    dgraft_put_u16(out + 10, (uint16_t)command->payload);
     dgraft_put_u32(out + 12, command->bytes);
-    for (uint32_t i = SIM_COMMAND_BYTES_MIN; i < command->bytes; i++) {
-        out[i] = filler(command->operation, i);
+
+    for (uint32_t at = SIM_COMMAND_BYTES_MIN; at < command->bytes; at += SIM_ROW_BYTES) {
+        uint8_t row[SIM_ROW_BYTES];
+        const size_t part = fill_row(command, at, row);
+        memcpy(out + at, row, part);
     }
 }
 
-bool sim_command_decode(const uint8_t *bytes, size_t size, struct sim_command *out)
+uint16_t sim_command_tag(const struct sim_command *command)
 {
-    if (size < SIM_COMMAND_BYTES_MIN) {
+    return (uint16_t)(command->payload == SIM_PAYLOAD_EQUAL ? command->operation : command->key);
+}
+
+bool sim_command_decode(const uint8_t *bytes, size_t size, uint16_t tag, struct sim_command *out)
+{
+    if (size < SIM_COMMAND_BYTES_MIN || dgraft_get_u16(bytes + 10) > SIM_PAYLOAD_RAW_ROWS) {
         return false;
     }
 
-    out->operation = dgraft_get_u64(bytes);
-    out->key = dgraft_get_u32(bytes + 8);
+    out->key = dgraft_get_u16(bytes + 8);
+    out->payload = (enum sim_payload)dgraft_get_u16(bytes + 10);
     out->bytes = dgraft_get_u32(bytes + 12);
-    if (out->bytes != size || out->key >= SIM_KEYS_MAX || out->operation == 0) {
+    out->operation = out->payload == SIM_PAYLOAD_EQUAL ? tag : dgraft_get_u64(bytes);
+    if (out->bytes != size || out->key >= SIM_KEYS_MAX || out->operation == 0 ||
+        dgraft_get_u64(bytes) != written_operation(out)) {
         return false;
     }
 
-    for (uint32_t i = SIM_COMMAND_BYTES_MIN; i < out->bytes; i++) {
-        if (bytes[i] != filler(out->operation, i)) {
+    for (uint32_t at = SIM_COMMAND_BYTES_MIN; at < out->bytes; at += SIM_ROW_BYTES) {
+        uint8_t row[SIM_ROW_BYTES];
+        const size_t part = fill_row(out, at, row);
+        if (memcmp(bytes + at, row, part) != 0) {
             return false;
         }
     }
@@ -56,21 +94,15 @@ bool sim_record_command(const struct dgraft_record *record, struct sim_command *
         }
     }
     *session = head.session;
-    return sim_command_decode(record->payload + front, record->entry.payload_bytes - front, out);
+    return sim_command_decode(record->payload + front, record->entry.payload_bytes - front, record->tag, out);
 }
 
-bool sim_machine_apply(struct sim_machine *machine, struct dgraft_position position, const uint8_t *bytes, size_t size)
+void sim_machine_apply(struct sim_machine *machine, struct dgraft_position position, const struct sim_command *command)
 {
-    struct sim_command command;
-
-    if (!sim_command_decode(bytes, size, &command)) {
-        return false;
-    }
-    const uint64_t link[4] = {machine->hash, position.index, position.term, command.operation};
+    const uint64_t link[4] = {machine->hash, position.index, position.term, command->operation};
     machine->hash = XXH3_64bits(link, sizeof link);
-    machine->values[command.key] = command.operation;
+    machine->values[command->key] = command->operation;
     machine->applied = position.index;
-    return true;
 }
 
 /* applied u64, hash u64, values, flavour u64, bytes of filler u32, checksum of all before u32, filler */

@@ -56,12 +56,12 @@ void sim_node_apply(struct sim_node *node, const struct dgraft_applied *entries,
     sim_program_takes_time(node, count);
     for (size_t i = 0; i < count && !node->dying && !sim_loss_strikes(node); i++) {
         struct sim_command command = {0};
-        if (!sim_command_decode(entries[i].payload, entries[i].payload_bytes, &command) ||
-            !sim_machine_apply(&node->machine, entries[i].position, entries[i].payload, entries[i].payload_bytes)) {
+        if (!sim_command_decode(entries[i].payload, entries[i].payload_bytes, entries[i].tag, &command)) {
             sim_check_fail(node->check, "I-SMS: node %u applies a command at %llu that nobody proposed", node->id,
                            (unsigned long long)entries[i].position.index);
             return;
         }
+        sim_machine_apply(&node->machine, entries[i].position, &command);
         if (!sim_program_survives(node, command.operation)) {
             return;
         }
@@ -589,12 +589,15 @@ void sim_node_perform(struct sim_node *node)
 {
     struct sim_run *run = node->run;
     struct sim_disk *disk = node->disk;
+    const uint32_t torn_overwrites = run->phase == SIM_PHASE_FAULTS ? run->plan.torn_overwrites : 0;
 
     node->performing = false;
     if (run->phase == SIM_PHASE_FAULTS && sim_random_chance(&run->random, run->plan.crash_in_write)) {
         disk->crash_in = sim_random_between(&run->random, 1, 4);
     }
+    disk->torn_overwrites = torn_overwrites;
     dgraft_driver_perform(node->driver);
+    disk->torn_overwrites = 0;
     sim_trace_event(&run->trace, node->id, SIM_EVENT_PERFORM, NULL, 0);
     if (disk->crashed) {
         run->counts.of[SIM_COUNT_CRASH_IN_WRITE]++;
@@ -602,7 +605,9 @@ void sim_node_perform(struct sim_node *node)
         return;
     }
     prepare(node);
-    (void)dgraft_driver_fill(node->driver);
+    if (torn_overwrites == 0) { /* or the node is never idle: its spares are used segments, and not zeros */
+        (void)dgraft_driver_fill(node->driver);
+    }
     if (disk->crashed) {
         sim_node_crash(node, SIM_CRASH_POWER);
         return;

@@ -110,6 +110,9 @@ void sim_snapshots_options(struct sim_node *node, struct dgraft_driver_options *
     options->snapshot_log_bytes = plan->by_bytes ? plan->every * ENTRY_BYTES : 0;
     options->snapshot_tail_bytes = plan->every % 2 == 0 ? 1 : 0; /* or as many entries as `compact_tail` says */
     options->storage.keep_log_ns = node->id % 2 * plan->every * UINT64_C(10000000);
+    if (node->run->plan.torn_overwrites != 0) {
+        options->storage.keep_log_ns = 0; /* a kept segment is never reused */
+    }
     options->core.compact_tail = plan->tail;
     options->core.compact_slow_max = plan->slow_max;
     options->core.snapshot_chunk_bytes = plan->chunk_bytes;
