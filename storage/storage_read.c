@@ -1,11 +1,16 @@
 /* Reads the log: the index in memory leads to a batch, and each record is checked before it is returned. */
+#include "batch_sums.h"
 #include "min_max.h"
 #include "storage_private.h"
 
 #include <errno.h>
 #include <inttypes.h>
+#include <stdlib.h>
 
 enum { READ_AHEAD_BYTES = 16384 };
+
+/* A read verifies the hash of a batch up to this size. Reading all of a larger one could delay a leader's heartbeats. */
+#define VERIFIED_BYTES_MAX (UINT64_C(2) << 20)
 
 void dgraft_reader_init(struct dgraft_reader *reader, struct dgraft_disk *disk)
 {
@@ -151,6 +156,7 @@ static enum dgraft_status find_batch(struct dgraft_storage *storage, dgraft_inde
             out->offset = offset + DGRAFT_BATCH_HEADER_BYTES;
             out->index = out->batch.first;
             out->valid = true;
+            out->is_verified = false;
             return DGRAFT_OK;
         }
         if (out->batch.first > index) {
@@ -198,6 +204,34 @@ static enum dgraft_status find_record(struct dgraft_storage *storage, dgraft_ind
     }
 }
 
+/* Verifies the hash of the cursor's batch, because damage can leave a record's CRC32Cs valid (batch_sums.h). The caller
+ * has just read `size` bytes at the cursor. */
+static enum dgraft_status verify_batch(struct dgraft_storage *storage, struct dgraft_cursor *at, const uint8_t *bytes,
+                                       size_t size, struct dgraft_why *why)
+{
+    const struct dgraft_batch *batch = &at->batch;
+    if (at->is_verified || !dgraft_batch_has_hash(batch) || batch->length > VERIFIED_BYTES_MAX) {
+        return DGRAFT_OK;
+    }
+
+    const size_t records_bytes = (size_t)batch->length - DGRAFT_BATCH_HEADER_BYTES;
+    if (size == records_bytes) {
+        at->is_verified = dgraft_batch_matches(batch, bytes, size);
+    } else {
+        uint8_t *records = malloc(records_bytes);
+        const int64_t got = records == NULL
+                                ? -ENOMEM
+                                : dgraft_disk_read(&storage->disk, storage->reader.window.file, records, records_bytes,
+                                                   batch->offset + DGRAFT_BATCH_HEADER_BYTES);
+        at->is_verified = got >= 0 && dgraft_batch_matches(batch, records, (size_t)got);
+        free(records);
+        if (got < 0) {
+            return failed(storage, (int)got, why);
+        }
+    }
+    return at->is_verified ? DGRAFT_OK : damaged(storage, batch->offset, at->index, DGRAFT_REFUSAL_CHECKSUM, why);
+}
+
 /* Copies records of one batch from the cursor on, and moves the cursor. */
 static enum dgraft_status copy_batch(struct dgraft_storage *storage, struct dgraft_cursor *at, dgraft_index last,
                                      uint8_t *bytes, size_t size, uint32_t *count, size_t *used, struct dgraft_why *why)
@@ -207,6 +241,11 @@ static enum dgraft_status copy_batch(struct dgraft_storage *storage, struct dgra
     const int64_t got = dgraft_disk_read(&storage->disk, storage->reader.window.file, bytes, wanted, at->offset);
     if (got < 0) {
         return failed(storage, (int)got, why);
+    }
+
+    const enum dgraft_status status = verify_batch(storage, at, bytes, (size_t)got, why);
+    if (status != DGRAFT_OK) {
+        return status;
     }
 
     while (at->index <= last && at->index - at->batch.first < at->batch.count) {

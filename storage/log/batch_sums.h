@@ -11,7 +11,7 @@
 /* Sets the length and both sums of a batch whose records are these pieces. */
 void dgraft_batch_sum(struct dgraft_batch *batch, const struct iovec *pieces, size_t count);
 
-/* Returns whether the batch has a hash: it is in a segment of version 2. */
+/* Returns false for a batch that version 0.8.0 or an earlier one has written. */
 static inline bool dgraft_batch_has_hash(const struct dgraft_batch *batch)
 {
     return batch->records_hash != 0;

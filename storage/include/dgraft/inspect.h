@@ -66,7 +66,7 @@ struct dgraft_segment_header {
     /* Size of the file when the log began to use it; 0: that size was not known to be durable. */
     uint64_t made_bytes;
     uint64_t file_bytes; /* current size of the file */
-    uint16_t version;    /* of the format. From version 2 on, the segment's batches have a `records_hash` */
+    uint16_t version;    /* of the format. From version 2 on, batches may have a `records_hash` */
 };
 
 /* The header of a snapshot file. After it come `snapshot.size` bytes with the members, the sessions, and the state
@@ -108,7 +108,7 @@ struct dgraft_batch {
     bool restart;
     /* The batch is a repair: its entries replace damaged ones at or below `keep`, which is the log's last index. */
     bool mends;
-    uint64_t records_hash; /* XXH3-64 of all records; 0 in a segment of version 1 */
+    uint64_t records_hash; /* XXH3-64 of all records; 0 if dgraft 0.8.0 or earlier wrote the batch */
 };
 
 /* The callbacks through which dgraft_inspect reports what it reads. Any of them may be NULL. Their arguments are views,

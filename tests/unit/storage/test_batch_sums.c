@@ -238,6 +238,51 @@ Test(batch_sums, reveal_such_damage_to_an_acknowledged_batch_of_which_nothing_is
     }
 }
 
+static enum dgraft_status read_entries(dgraft_index first, uint32_t wanted)
+{
+    static uint8_t bytes[FEW * RECORD_BYTES];
+    uint32_t count;
+    size_t used;
+    return dgraft_storage_read(storage, first, first + wanted - 1, bytes, (size_t)wanted * RECORD_BYTES, &count, &used,
+                               &why);
+}
+
+Test(batch_sums, keep_a_running_node_from_reading_such_damage, .fini = end)
+{
+    begin(FEW, ROWS_PLAIN);
+    cr_assert_eq(read_entries(FIRST, FEW), DGRAFT_OK, "%s", why.text);
+    keep_old_rows(batch_at(0), ROWS_PLAIN);
+    cr_assert_eq(read_entries(FIRST, FEW), DGRAFT_STATUS_DAMAGED);
+    cr_assert_eq(read_entries(FIRST + 1, 1), DGRAFT_STATUS_DAMAGED, "a part of the batch");
+}
+
+static int64_t tell_no_free_bytes(struct dgraft_fs *fs, int file)
+{
+    (void)fs;
+    (void)file;
+    return 0;
+}
+
+Test(batch_sums, begin_in_the_old_segment_if_the_disk_is_full, .fini = end)
+{
+    begin(FEW, ROWS_INVERTED);
+    cr_assert_eq(dgraft_storage_close(storage, &why), DGRAFT_OK, "%s", why.text);
+    rig_rewrite_as_version_1(memory);
+    static struct dgraft_fs_ops ops;
+    ops = *memory_fs_seam(memory)->ops;
+    ops.free_bytes = tell_no_free_bytes;
+    memory_fs_seam(memory)->ops = &ops;
+    memory_fs_free_space(memory, memory_fs_used(memory));
+    cr_assert_eq(open_storage(), DGRAFT_OK, "%s", why.text);
+    append(FIRST + FEW, FEW, ROWS_INVERTED);
+    crash();
+    cr_assert_eq(dgraft_get_u16(batch_at(0) - DGRAFT_BLOCK_BYTES + 4), 2, "the segment's version");
+
+    memory_fs_free_space(memory, UINT64_MAX);
+    keep_old_rows(batch_at(2), ROWS_INVERTED); /* after the old batch and its mark */
+    expect_truncated(FIRST + FEW - 1);
+}
+
 Test(batch_sums, let_no_record_be_salvaged_that_ends_in_a_lost_sector, .fini = end)
 {
     begin(FEW, ROWS_PLAIN);
