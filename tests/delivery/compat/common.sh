@@ -18,6 +18,31 @@ found() {
     done
 }
 
+# settled BIN: all is well, all members vote, and none of them is on its way out or in, so that one may be stopped.
+settled() {
+    "$1/raftctl" status && "$1/raftctl" status --json >settled &&
+        jq -e '[.servers[].status] | all(.joint | not) and all(.members | all(.role == "voter"))' settled
+}
+
+# go_back N BIN [OPTION...]: starts the raftd of a release in place of a stopped node, with a new directory.
+# shellcheck disable=SC2154 # harness.sh has `pids`
+go_back() {
+    rm -r "n$1"
+    patiently "$2/raftctl" format "n$1" --node "$1" --replace "$(servers "${!pids[@]}")"
+    start_version "$@"
+}
+
+# list_contents PATH...: prints all names there, and the checksums of the files.
+list_contents() {
+    { find "$@" && find "$@" -type f -exec cksum {} +; } | sort
+}
+
+# is_too_new COMMAND...: it fails, and says that a newer version has written its files. Its output is left in `said`.
+is_too_new() {
+    ! timeout 60 "$@" >said 2>&1 || die "$* succeeds: $(cat said)"
+    grep -q 'newer version' said || die "$* does not call the files too new: $(cat said)"
+}
+
 # delivery_tests RELEASE: prints the folder of its tests of the libraries and packages, which 0.4.0 has moved.
 delivery_tests() {
     if [ -d "$1/tree/tests/delivery" ]; then echo "$1/tree/tests/delivery"; else echo "$1/tree/tests"; fi
@@ -28,7 +53,8 @@ delivery_tests() {
 compile() {
     local compiler=(gcc -std=c11)
     [[ $2 != *.cc ]] || compiler=(g++ -std=c++17)
-    "${compiler[@]}" -D_POSIX_C_SOURCE=200809L -Wall -Wextra -Wno-missing-field-initializers -Werror -I"$1/include" -c "$2" -o "$3"
+    "${compiler[@]}" -D_POSIX_C_SOURCE=200809L -Wall -Wextra -Wno-missing-field-initializers -Werror -I"$1/include" \
+        -I"${here:?}/programs" -c "$2" -o "$3"
 }
 
 # link_with PREFIX OBJECT PROGRAM: an object with "core" in its name gets the core alone, and one with "test_cluster"
@@ -41,9 +67,9 @@ link_with() {
     g++ "$2" "${flags[@]}" -o "$3"
 }
 
-# build_member PREFIX PROGRAM: builds replica_member.c.
+# build_member PREFIX PROGRAM [SOURCE]: builds replica_member.c, or that file of this folder.
 build_member() {
-    compile "$1" "${here:?}/programs/0.1.1/replica_member.c" "$2.o" && link_with "$1" "$2.o" "$2"
+    compile "$1" "${here:?}/${3:-programs/0.1.1/replica_member.c}" "$2.o" && link_with "$1" "$2.o" "$2"
 }
 
 # holds_old_batches FILE...: one of them has something where a new segment has zeros.

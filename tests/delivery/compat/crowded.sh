@@ -1,7 +1,8 @@
 #!/bin/bash
-# crowded.sh RELEASE TODAY: the release opens both kinds of snapshot that today's nodes make of a full session table: one
-# for which room was made, and one that was made without a majority. From 0.3.0 on, the release makes one of the
-# second kind, too, with an `extras.mark`, and today's program opens that.
+# crowded.sh RELEASE TODAY: the release opens both kinds of snapshot that today's nodes make of a full session table. It
+# receives one for which room was made. One that was made without a majority is soon replaced, so it is copied into the
+# release's directory. From 0.3.0 on, the release makes one of the second kind, too, with an `extras.mark`, and today's
+# program opens that.
 #
 # RELEASE and TODAY are folders that dgraft was installed into. RELEASE has its version as its name.
 set -euo pipefail
@@ -13,7 +14,7 @@ source "$here/common.sh"
 old=$(realpath "$1")/bin today=$(realpath "$2")
 PATH=$today/bin:$PATH
 cd "$work"
-compile "$today" "$here/fill_sessions.c" fill.o
+compile "$today" "$here/support/fill_sessions.c" fill.o
 link_with "$today" fill.o fill
 
 has_sessions() { # N COUNT
@@ -23,27 +24,48 @@ has_sessions() { # N COUNT
 # saves_alone N: it makes a snapshot while no other node answers, and is stopped.
 saves_alone() {
     patiently raftctl snapshot --servers "$(at "$1")"
-    patiently compgen -G "n$1/snapshot-*"
+    patiently holds "$1" '.snapshots.made > 0'
     [ -e "n$1/extras.mark" ] || die "node $1 has not kept its extras beside the snapshot"
     stop TERM "$1"
 }
 
+# receives_snapshot: node 2 goes back, and gets the snapshot of node 1, unless an election comes in between.
+receives_snapshot() {
+    patiently raftctl transfer 1
+    stop TERM 2
+    go_back 2 "$old"
+    patiently settled "$today/bin"
+    compgen -G 'n2/snapshot-*'
+}
+
 third=$old
 [ "${1##*/}" != 0.2.0 ] || third=$today/bin
-found 3 "$today/bin"
-stop TERM 3
+found 3 "$old"
+stop TERM 1 3
+start_version 1 "$today/bin" --snapshot-tail 1
 start_version 3 "$third"
+head -c 1000000 /dev/zero >large
+for _ in {1..10}; do patiently raftctl put large @large; done # a segment holds 8 MiB
 ./fill "$DGRAFT_SERVERS" 4100 || die 'the table cannot be filled'
 patiently has_sessions 1 4096
 patiently raftctl snapshot --servers "$(at 1)"
 patiently has_sessions 1 4095
-patiently compgen -G 'n1/snapshot-*'
+patiently holds 1 '.snapshots.segments_dropped > 0'
+await receives_snapshot >/dev/null
+patiently has_sessions 2 4095
 
 ./fill "$DGRAFT_SERVERS" 2 || die 'the table cannot be filled again'
 for node in 2 3; do patiently has_sessions $node 4096; done
 stop KILL 1
 kill -STOP "${pids[3]}"
+stop TERM 2
+cp -a n2 unchanged
+start_version 2 "$today/bin"
+patiently has_sessions 2 4096
 saves_alone 2
+rm unchanged/snapshot-*
+cp n2/snapshot-* n2/extras.mark unchanged
+rm -r n2 && mv unchanged n2
 kill -CONT "${pids[3]}"
 saves_alone 3
 
@@ -53,9 +75,7 @@ patiently has_sessions 2 4096
 stop TERM 2
 start_version 3 "$today/bin"
 patiently has_sessions 3 4096
-# Nodes 2 and 3 may each close a session for their next snapshot, so they are counted before node 2 is back.
-start_version 1 "$old"
-patiently holds 1 '.sessions.open >= 4095'
+start_version 1 "$today/bin"
 start_version 2 "$old"
 [ "$(raftctl get key --timeout 60)" = value ] || die 'the key is lost'
 ! grep -E 'differ|damaged' n?.err || die 'a node does not trust a snapshot'

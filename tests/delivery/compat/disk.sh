@@ -1,7 +1,7 @@
 #!/bin/bash
 # disk.sh RELEASE TODAY: programs with a state on a disk, in C and Python, go on with today's shared library from data that
-# they wrote with the release's, and the other way round. The one in C is built once, with the release. The one in Python
-# runs with the release's package and with today's.
+# they wrote with the release's. The one in C is built once, with the release. The one in Python runs with the release's
+# package and with today's. The release refuses today's directories unchanged, but restores their saved states.
 #
 # RELEASE and TODAY are folders that dgraft was installed into.
 set -euo pipefail
@@ -44,15 +44,29 @@ takes_over() {
     reports 'count 5 applied 2 loaded 0' "$2" report # an older one gets only the commands after it
     rm data.db
     reports 'count 5 applied 3 loaded 1' "$2" report # without one, the saved state is loaded
-    "$1" lose 2>said || { cat said && exit 1; }
+    rm -r data data.db
+
+    "$1" add add save add add add lose 2>said || { cat said && exit 1; }
     reports 'count 5 applied 3 loaded 1' "$2" report # that of a lost state is ignored
     reports 'count 5 applied 0 loaded 0' "$2" report # but only once
     rm -r data data.db
 }
 
+# is_refused FIRST SECOND: the second program leaves alone what the first has left.
+is_refused() {
+    "$1" add add save add die
+    list_contents data data.db >before
+    ! "$2" report >said 2>&1 || { echo "$2 opens the directory of $1" && exit 1; }
+    grep -q 'newer version' said || { cat said && exit 1; }
+    list_contents data data.db | diff before -
+    rm -rf newer data.db && mv data newer
+}
+
 takes_over c_old c_new
-takes_over c_new c_old
 takes_over python_old python_new_library
 takes_over python_old python_new
-takes_over python_new python_old
-echo 'states on a disk go on from their bookmarks, in C and Python, and go back'
+is_refused python_new python_old
+is_refused c_new c_old
+SOURCE=$(compgen -G 'newer/snapshot-*') c_old restore 2>said || { cat said && exit 1; }
+[[ $(c_old add report) == 'count 3 '* ]] || { echo 'the saved state is not restored' && exit 1; }
+echo 'states on a disk go on from their bookmarks, in C and Python, and go back by a restore'

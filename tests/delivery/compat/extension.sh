@@ -1,8 +1,9 @@
 #!/bin/bash
 # extension.sh RELEASE TODAY: three members of a replicated SQLite database are upgraded one by one under load, and go back.
 # Member 1 is `dgraft-sqlite serve`, and the others are programs that write. Members 1 and 2 each have a guest of either
-# version, which keeps its connection all the time. In between, member 3 twice fetches the database from a leader of the
-# other version. In the end the members are equal, and have every confirmed row, and none that was refused.
+# version, which keeps its connection until its member goes back. In between, member 3 twice fetches the database from a
+# leader of the other version. In the end the members are equal, and have every confirmed row, and none that was
+# refused.
 #
 # RELEASE and TODAY are folders that dgraft was installed into.
 set -euo pipefail
@@ -26,8 +27,12 @@ start_writer() {
         "file:$3?vfs=dgraft${4:+&$4}" "$starts"
 }
 
-start_member() { # N PREFIX
-    if [ "$1" -eq 1 ]; then serve_sqlite 1 "$2"; else start_writer "$1" "$2" "m$1"; fi
+start_member() { # N PREFIX [lost]
+    if [ "$1" -eq 1 ]; then
+        serve_sqlite 1 "$2" ${3:+--directory-lost}
+    else
+        start_writer "$1" "$2" "m$1" ${3:+directory_lost=1}
+    fi
 }
 
 confirmed() { # N
@@ -56,6 +61,24 @@ restart() { # SIGNAL N PREFIX
     patiently raftctl status
 }
 
+# start_guests N: member N gets a guest of each version.
+start_guests() {
+    start_writer $((2 * $1 + 2)) "$old" "m$1" guest=1
+    start_writer $((2 * $1 + 3)) "$new" "m$1" guest=1
+}
+
+# retreat SIGNAL N: the member gets the release, and a new directory, which its guests must open again.
+retreat() {
+    stop TERM $((2 * $2 + 2)) $((2 * $2 + 3))
+    stop "$1" "$2"
+    rm -r "m$2.dgraft"
+    start_member "$2" "$old" lost
+    patiently sql "$old" "m$2?guest=1" 'SELECT count FROM total'
+    start_guests "$2"
+    all_write
+    patiently settled "$new/bin"
+}
+
 # refill PREFIX LEADER: member 3 loses its data. The log of an import begins after a snapshot, so it is sent one.
 refill() {
     local before
@@ -65,7 +88,7 @@ refill() {
     patiently test ! -e "$before"
     stop TERM 3
     rm -r m3.dgraft
-    start_writer 3 "$1" m3 directory_lost=1
+    start_member 3 "$1" lost
     all_write
     patiently raftctl status
 }
@@ -76,10 +99,8 @@ for node in 1 2 3; do
     "$old/bin/dgraft-sqlite" import plain m$node --id $node --members "$(members 3)" --key cluster.key --wait-ms 60000 >import.out
     start_member $node "$old"
 done
-start_writer 4 "$old" m1 guest=1
-start_writer 5 "$new" m1 guest=1
-start_writer 6 "$old" m2 guest=1
-start_writer 7 "$new" m2 guest=1
+start_guests 1
+start_guests 2
 all_write
 
 restart KILL 1 "$new"
@@ -87,8 +108,8 @@ refill "$old" 1
 restart TERM 3 "$new"
 refill "$new" 2
 restart TERM 2 "$new"
-restart KILL 1 "$old"
-restart TERM 2 "$old"
+retreat KILL 1
+retreat TERM 2
 stop TERM "${guests[@]}" 2 3
 serve_sqlite 2 "$old"
 serve_sqlite 3 "$new"

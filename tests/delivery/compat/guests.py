@@ -1,6 +1,8 @@
 #!/usr/bin/python3 -B
-"""guests.py MEMBER GUEST: this process, with the SQLite extension that is installed in GUEST, makes every kind of call
-as a guest of the `dgraft-sqlite serve` that is installed in MEMBER. When that ends, it becomes the member."""
+"""guests.py MEMBER GUEST takes-over|waits: this process, with the SQLite extension that is installed in GUEST, makes
+every kind of call as a guest of the `dgraft-sqlite serve` that is installed in MEMBER. When that ends, it becomes the
+member. If the directory is too new for it, its statements fail instead, until the member is back."""
+import contextlib
 import json
 import os
 import sqlite3
@@ -11,7 +13,7 @@ import unittest
 
 from harness import Process, run
 
-MEMBER, GUEST = map(os.path.abspath, sys.argv[1:])
+MEMBER, GUEST = map(os.path.abspath, sys.argv[1:3])
 check = unittest.TestCase()
 
 
@@ -57,13 +59,24 @@ def check_calls(database, member):
     check.assertLess(json.loads(value(other, 'PRAGMA dgraft_status'))['bytes'], len(large))
 
 
-def check_takeover(database, member):
+@contextlib.contextmanager
+def serving():
+    serve = [f'{MEMBER}/bin/dgraft-sqlite', 'serve', 'app.db', '--id', '1', '--wait-ms', '60000']
+    with Process(*serve, stderr=subprocess.PIPE, text=True) as member:
+        check.assertTrue(any('ready' in line for line in member.stderr), 'the member does not start')
+        yield member
+
+
+def check_crash(database, member):
     database.executescript("BEGIN IMMEDIATE; UPDATE t SET x = 'never committed'")
     member.crash()
     fails('SQLITE_IOERR_LOCK', database, 'COMMIT')
     database.rollback()
+
+
+def check_goes_on(database, process):
     database.execute("UPDATE t SET x = x || ' again'")
-    check.assertEqual(member_process(database), os.getpid())
+    check.assertEqual(member_process(database), process)
     check.assertEqual(value(database, 'PRAGMA integrity_check'), 'ok')
     run(f'{MEMBER}/bin/dgraft-sqlite', 'export', 'app.db', 'plain.db')  # a guest, too
     check.assertEqual(value(sqlite3.connect('plain.db'), 'SELECT x FROM t'), 'small again')
@@ -73,15 +86,21 @@ def main():
     loader = sqlite3.connect(':memory:')
     loader.enable_load_extension(True)
     loader.load_extension(f'{GUEST}/lib/libdgraft_sqlite.so')
-    serve = [f'{MEMBER}/bin/dgraft-sqlite', 'serve', 'app.db', '--id', '1', '--wait-ms', '60000']
-    with Process(*serve, stderr=subprocess.PIPE, text=True) as member:
-        check.assertTrue(any('ready' in line for line in member.stderr), 'the member does not start')
+    with serving() as member:
         database = connect()
         check_calls(database, member)
-        check_takeover(database, member)
+        check_crash(database, member)
+    if sys.argv[3] == 'takes-over':
+        check_goes_on(database, os.getpid())
+        return
+
+    fails('SQLITE_IOERR_LOCK', database, 'DELETE FROM t')
+    check.assertIn('newer version', value(database, 'PRAGMA dgraft_error'))
+    with serving() as member:
+        check_goes_on(database, member.pid)
 
 
 with tempfile.TemporaryDirectory() as work:
     os.chdir(work)
     main()
-print('a guest reads, writes, waits for the lock, and takes over from a member of the other version')
+print('a guest reads, writes, waits for the lock, and outlives a member of the other version')

@@ -1,7 +1,7 @@
 #!/bin/bash
 # raised.sh RELEASE TODAY: for a release that understands version 2 of raftd's commands. A mixed cluster raises that
 # version, under a leader of either program. Members of each then decide conditions alike, install the other's snapshots,
-# and open the other's directories and backups. No member reports a difference.
+# and open the other's backups. At last each member changes its version. No member reports a difference.
 #
 # RELEASE and TODAY are folders that dgraft was installed into.
 set -euo pipefail
@@ -32,10 +32,11 @@ agree() {
 
 # try_pair MAJORITY MINORITY: nodes 1 and 2 run the first program. Node 3 and raftctl are of the second.
 try_pair() {
-    local node PATH=$2:$PATH
-    found 3 "$1" "${options[@]}"
-    stop TERM 3
-    start_version 3 "$2" "${options[@]}"
+    local node PATH=$2:$PATH programs=([1]="$1" [2]="$1" [3]="$2")
+    found 3 "$old" "${options[@]}"
+    for node in 1 2 3; do
+        if [ "${programs[node]}" = "$new" ]; then stop TERM $node && start_version $node "$new" "${options[@]}"; fi
+    done
     patiently raftctl transfer 1
     patiently raftctl upgrade 2
     agree
@@ -50,11 +51,17 @@ try_pair() {
     patiently "$1/raftctl" backup backup
     raftctl format restored --cluster again --node 1 --members "$(members 1)" --from backup >format.out
     stop KILL 1 2 3
-    for node in 1 2; do start_version $node "$2" "${options[@]}"; done
-    start_version 3 "$1" "${options[@]}"
+    for node in 1 2 3; do start_version $node "$new" "${options[@]}"; done
+    for node in 1 2 3; do
+        [ "${programs[node]}" = "$new" ] || continue
+        patiently settled "$new"
+        stop KILL $node
+        go_back $node "$old" "${options[@]}"
+    done
+    patiently settled "$new"
     agree
     stop TERM 1 2 3
-    raftctl verify n? >verify.out || die "verify: $(tail -n 5 verify.out)"
+    "$new/raftctl" verify n? >verify.out || die "verify: $(tail -n 5 verify.out)"
     rm -rf n? flight? backup restored
 }
 

@@ -1,6 +1,6 @@
 #!/bin/bash
 # refuse.sh TODAY 0.2.0 RELEASE...: once the version of a cluster's commands was raised, the releases refuse its
-# directories as too new, and change nothing. Until then they open them.
+# directories as too new because of `state`, and change nothing. Until then they refuse only the segments.
 #
 # TODAY and RELEASE are folders that dgraft was installed into.
 set -euo pipefail
@@ -15,18 +15,14 @@ PATH=$today:$PATH
 cd "$work"
 options=(--spares 0 --snapshot-tail 1)
 
-contents() {
-    cksum "$1"/*
-}
-
-# refused DIRECTORY WHAT
+# refused DIRECTORY WHAT [FILE]: they call this file too new, by default `state`.
 refused() {
     local release
-    contents "$1" >before
+    list_contents "$1" >before
     for release in "${releases[@]}"; do
         ! timeout 60 "$release/bin/raftd" "$1" --listen "$(at 9)" >said 2>&1 || die "$2: $release starts"
-        grep -q 'state.* newer' said || die "$2: $release does not call it too new: $(cat said)"
-        contents "$1" | diff before - || die "$2: $release has changed the directory"
+        grep -q "/${3:-state}.* newer" said || die "$2: $release does not call it too new: $(cat said)"
+        list_contents "$1" | diff before - || die "$2: $release has changed the directory"
     done
 }
 
@@ -37,11 +33,7 @@ patiently raftctl put key 1
 raftctl snapshot >/dev/null
 patiently compgen -G 'n1/snapshot-*'
 stop KILL 1
-for release in "${releases[@]}"; do
-    start_version 1 "$release/bin"
-    patiently raftctl get key
-    stop TERM 1
-done
+refused n1 'before the upgrade' log-
 start_version 1 "$today" "${options[@]}"
 patiently raftctl upgrade
 stop KILL 1
@@ -79,4 +71,4 @@ refused n2 'killed after dropping the entry'
 releases+=("$(realpath "$2")")
 raftctl restore again --from n2 --accept-loss --cluster again --node 1 --members "1=$(at 9)" >/dev/null
 refused again 'restored'
-echo 'directories are opened before an upgrade, and refused unchanged after it'
+echo 'directories are refused unchanged, and after an upgrade because of their state'

@@ -1,9 +1,10 @@
 #!/bin/bash
-# replicas.sh RELEASE TODAY upgrade|found: programs of replica.h, built with a release and with this tree, are one cluster.
+# replicas.sh RELEASE TODAY upgrade|found|bus|survey: programs of replica.h, built with a release and with this tree, are one cluster.
 # Every member submits and reads all the time, and checks each answer (programs/0.1.1/replica_member.c).
 #
 #   upgrade  three members of the release are upgraded one by one, and go back; each version forwards to a leader of the other
 #   found    with a key: members of both versions found a cluster, lose their directories, and are added
+#   bus, survey  as `upgrade`, over that transport of nng (programs/0.8.0/nng_member.c)
 #
 # RELEASE and TODAY are folders that dgraft was installed into.
 set -euo pipefail
@@ -14,8 +15,13 @@ source "$here/../../system/cluster/fixed_addresses.sh"
 source "$here/common.sh"
 release=$(realpath "$1") today=$(realpath "$2")
 cd "$work"
-build_member "$release" old
-build_member "$today" new
+program=programs/0.1.1/replica_member.c
+if [[ $3 == bus || $3 == survey ]]; then
+    program=programs/0.8.0/nng_member.c
+    export CARRIER=$3
+fi
+build_member "$release" old $program
+build_member "$today" new $program
 size=3 key=''
 declare -A version=()
 
@@ -51,6 +57,25 @@ restart() { # N VERSION
     all_count
 }
 
+# voting_disk N: prints the id of the disk with which member N votes. Member 3 is asked, because 0.1.1 has no status.
+voting_disk() {
+    { "$today/bin/raftctl" status --json --servers "$(at 3)" || true; } | jq -ner "input | .servers[].status |
+        select(.node == 3 and (.joint | not)).members[] | select(.id == $1 and .role == \"voter\").store"
+}
+
+votes_with_another_disk() { # N DISK
+    local disk
+    disk=$(voting_disk "$1") && [ "$disk" != "$2" ]
+}
+
+# retreat N: the member goes back to the release, with a new directory.
+retreat() {
+    stop TERM "$1"
+    rm -r "n$1"
+    launch_member "$1" old lost
+    all_count
+}
+
 # led_by VERSION: restarts leaders until all members have had commands done under one of this version.
 led_by() {
     local leader tries
@@ -65,7 +90,7 @@ led_by() {
     die "no member of the $1 version leads"
 }
 
-if [ "$3" = upgrade ]; then
+if [ "$3" != found ]; then
     for node in 1 2 3; do launch_member $node old; done
     all_count
     restart 1 new
@@ -73,7 +98,14 @@ if [ "$3" = upgrade ]; then
     restart 2 new
     led_by new
     restart 3 new
-    for node in 1 2 3 1 2 3; do restart $node old; done
+    for node in 1 2; do
+        patiently voting_disk $node
+        disk=$(tail -n 1 patiently.out)
+        retreat $node
+        patiently votes_with_another_disk $node "$disk"
+    done
+    retreat 3
+    for node in 1 2 3; do restart $node old; done
 else
     key=cluster.key
     "$release/bin/raftctl" key new $key >/dev/null
@@ -92,6 +124,7 @@ else
         rm -rf n1
         launch_member 1 "$first" lost
         all_count
+        [ "$second" = new ] || retreat 1
         size=4
         for node in 1 2 3; do restart $node "$second"; done
         launch_member 4 "$first"

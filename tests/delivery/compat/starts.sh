@@ -1,7 +1,7 @@
 #!/bin/bash
-# starts.sh RELEASE TODAY: today's leader draws a new start for AES-GCM after every 8 KiB (short_starts.c), under the
-# load of 64 threads. That costs no command and no election, and no follower refuses a datagram. One follower is of the
-# release.
+# starts.sh RELEASE TODAY: today's leader draws a new start for AES-GCM after every 8 KiB (support/short_starts.c),
+# under the load of 64 threads. That costs no command and no election, and no follower refuses a datagram. One follower
+# is of the release.
 #
 # RELEASE and TODAY are folders that dgraft was installed into.
 set -euo pipefail
@@ -23,7 +23,7 @@ build_program() { # PREFIX PROGRAM SOURCE [OPTION...]
 
 build_program "$today" client caller_client.c
 build_program "$release" old caller_service.c
-build_program "$today" new caller_service.c "$here/short_starts.c" -I"$here/../../../wire/sealing" \
+build_program "$today" new caller_service.c "$here/support/short_starts.c" -I"$here/../../../wire/sealing" \
     -Wl,--wrap=dgraft_seal_cipher_seal
 
 export DGRAFT_KEY=$work/cluster.key

@@ -42,6 +42,14 @@
 # From 0.6.0:
 #   stream   the directory of programs/0.6.0/waiting_member.c, and both directions of three TCP connections to it: of a
 #            question that is answered, one that is refused, and one that is postponed
+# From 0.8.0:
+#   allocated  a cluster of one that was killed while it wrote into a segment that was only allocated, and never zeroed
+# Only 0.8.0 can make this one:
+#   torn     the directory of support/equal_commands.c. Its last batch ends in older records, as after a power failure in
+#            a reused segment, and yet has the right CRC32C. `stored-count` is the count without that batch
+# From 0.9.0, both continued from 0.8.0's `kept`:
+#   continued  the log has segments of the versions 1 and 2, and the kept ones have version 1
+#   outgrown   the kept segments have both versions, and only they have the third value of the key `point`
 #
 # Each also has the files that were loaded into it, as `files`.
 set -euo pipefail
@@ -378,6 +386,56 @@ make_stream() {
     "$here/stream.py" record stored-answered "$(at 1)" raftctl query 1
     "$here/stream.py" record stored-refused "$(at 1)" raftctl query nonsense
     "$here/stream.py" record stored-postponed "$(at 1)" raftctl query 2 --timeout 0.5
+    stop TERM 1
+}
+
+make_allocated() {
+    local segments
+    alone --spares 0
+    for _ in {1..9}; do raftctl load files/large; done # a segment holds 8 MiB
+    stop KILL 1
+    segments=(n1/log-*)
+    [[ $(filefrag -v "${segments[-1]}") == *unwritten* ]] || die 'the segment was not only allocated; try ext4 or XFS'
+}
+
+# A record of 48 bytes adds the same to its batch's CRC32C as any other with that payload. So the tear is at a page that
+# begins with a record's header or with its payload.
+make_torn() {
+    local file end first older at
+    build_member "$prefix" equal support/equal_commands.c
+    raftctl format n1 --cluster compat --node 1 --members "$(members 1)"
+    ./equal n1 3
+    raftctl inspect --json --records n1 | jq -c 'select(.type == "batch")' | tail -n 2 >batches
+    jq -se 'all(.count == 500)' batches || die 'the rounds were not one batch each; run this again'
+    read -r file end first older < <(jq -sr '"\(.[1] | "\(.path) \(.offset + .length) \(.first)") \(.[0].length)"' batches)
+
+    at=$((end / 4096 * 4096))
+    until [[ $(((end - at) % 48)) == [08] && $((end - at)) -gt 48 ]]; do at=$((at - 4096)); done
+    dd if="$file" of="$file" bs=1 skip=$((at - older)) seek=$at count=$((end - at)) conv=notrunc status=none
+    echo $((first - 3)) >stored-count # the first two entries are no commands
+    cp -a n1 trial
+    ! ./equal trial 0 || die 'the release notices the tear'
+}
+
+# continue_kept: runs on the directory that 0.8.0 has left, and gives the key `point` a third value.
+continue_kept() {
+    DGRAFT_SERVERS=$(servers 1)
+    tar --extract --file "$here/stored/0.8.0-kept.tar.xz"
+    start_version 1 "$prefix/bin" --keep-log 87600h --snapshot-tail 1 --spares 0
+    raftctl put point later --timeout 60 | sed 's/.*entry //' >stored-later-index
+    raftctl put point latest
+}
+
+make_continued() {
+    continue_kept
+    stop KILL 1
+}
+
+make_outgrown() {
+    continue_kept
+    for _ in {1..10}; do raftctl load files/large; done # a segment holds 8 MiB
+    raftctl snapshot
+    patiently holds 1 ".snapshots.compacted > $(cat stored-later-index)"
     stop TERM 1
 }
 

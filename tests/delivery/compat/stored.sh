@@ -52,16 +52,47 @@ check_restored() {
     jq -e 'all(.servers[].status; .commit > 1000000)' status.json >/dev/null || die 'the indexes do not continue'
 }
 
-# The snapshot has the later value, and the log begins after both.
-check_kept() {
+# had_value INDEX_FILE VALUE: a restore of n1 to that index gives the key `point` this value.
+had_value() {
     mv n1 stored-old
-    raftctl restore n1 --from stored-old --to "$(cat stored-index)" --cluster again --node 1 --members "$(members 1)" >format.out
+    raftctl restore n1 --from stored-old --to "$(cat "$1")" --cluster again --node 1 --members "$(members 1)" >format.out
     cluster 1 && patiently whole 1
-    [ "$(raftctl get point --timeout 60)" = early ] || die 'the restore has not gone back'
+    [ "$(raftctl get point --timeout 60)" = "$2" ] || die "the restore has not gone back to the value $2"
     stop TERM 1
     rm -r n1 && mv stored-old n1
+}
+
+# check_kept VALUE: the key `point` has this value now. Only kept segments have its first one.
+check_kept() {
+    had_value stored-index early
     cluster 1 --keep-log 48h && patiently whole 1
-    [ "$(raftctl get point --timeout 60)" = late ] || die 'the node has gone back'
+    [ "$(raftctl get point --timeout 60)" = "$1" ] || die 'the node has gone back'
+}
+
+# check_both_versions FILE...: these segments have the versions 1 and 2.
+check_both_versions() {
+    local file
+    [ "$(for file; do od -An -tu2 -j4 -N2 "$file"; done | sort -u | grep -v 0 | xargs)" = '1 2' ] ||
+        die "not both versions: $*"
+    inspects n1 '.verdict == "healthy"'
+    had_value stored-later-index later
+    check_kept latest
+}
+
+# The archive has holes where the newest segment was only allocated.
+check_allocated() {
+    local segments=(n1/log-*)
+    fallocate --length "$(stat -c %s "${segments[-1]}")" "${segments[-1]}" || echo 'this file system keeps the holes'
+    cluster 1 && patiently whole 1
+    patiently raftctl load files
+    stop KILL 1
+    cluster 1 && patiently whole 1
+}
+
+check_torn() {
+    build_member "$prefix" equal support/equal_commands.c
+    inspects n1 '.torn_bytes > 0 and .damages == 0'
+    [ "$(./equal n1 0 2>n1.err)" = "found $(cat stored-count)" ] || die 'the torn batch is not discarded'
 }
 
 has_rows() { # TEXT DATABASE
@@ -198,7 +229,10 @@ check() {
         ./counter n1 >counts
         grep -qx "found $(cat stored-count)" counts || die "the replica's count is not $(cat stored-count): $(cat counts)"
         ;;
-    restored | kept | suspect | unsaved | replaced | aside | callers | stream) "check_$1" ;;
+    kept) check_kept late ;;
+    continued) check_both_versions n1/log-* ;;
+    outgrown) check_both_versions n1/kept/log-* ;;
+    restored | suspect | unsaved | replaced | aside | callers | stream | allocated | torn) "check_$1" ;;
     sqlite | stranded) "check_$1" 2> >(grep -v 'there is no key' >&2) ;;
     bookmark) reports 'count 7 applied 1 loaded 0' add report ;;
     lost)
@@ -224,7 +258,7 @@ shift
 for version; do
     for archive in "$here/stored/$version"*.tar.xz; do
         name=$(basename "$archive" .tar.xz)
-        if [[ $name =~ -(replica|sqlite|bookmark|lost|crashed|suspect|unsaved|replaced|assumed|copying|aside|stranded|callers|stream)$ && ! -d $prefix/include ]]; then
+        if [[ $name =~ -(replica|sqlite|bookmark|lost|crashed|suspect|unsaved|replaced|assumed|copying|aside|stranded|callers|stream|torn)$ && ! -d $prefix/include ]]; then
             echo "$name: left out, because $prefix has no headers"
             continue
         fi

@@ -40,15 +40,9 @@ write() {
     done
 }
 
-# settled BIN: all is well, all members vote, and none of them is on its way out or in, so that one may be stopped.
-settled() {
-    "$1/raftctl" status && "$1/raftctl" status --json >settled &&
-        jq -e '[.servers[].status] | all(.joint | not) and all(.members | all(.role == "voter"))' settled
-}
-
-upgrade() { # N [BIN]
+upgrade() { # N
     stop TERM "$1"
-    start_version "$1" "${2:-$new}" "${options[@]}"
+    start_version "$1" "$new" "${options[@]}"
     patiently settled "$old"
     patiently settled "$new"
 }
@@ -112,7 +106,10 @@ if [ "${4:-}" != survey ]; then
 fi
 for node in "${nodes[@]:1}"; do upgrade "$node"; done
 if [ "${4:-}" = sealed ]; then # the others use a cipher by now that a node of 0.1.0 does not know
-    upgrade "${nodes[-1]}" "$old"
+    stop TERM "${nodes[-1]}"
+    go_back "${nodes[-1]}" "$old" "${options[@]}"
+    patiently settled "$old"
+    patiently settled "$new"
     upgrade "${nodes[-1]}"
 fi
 touch enough

@@ -82,11 +82,18 @@ agree 2
 patiently says 'refused: node 3 is down, or runs dgraft 0.1' raftctl upgrade --timeout 0.3
 patiently says 'uses version 1 .*nodes 1 and 2 understand version 2; node 3 runs dgraft 0.1' raftctl status
 
-# These snapshots have a digest. The release loads it, and copies it into its own, where it is out of date.
+# These snapshots have a digest. The release receives it, and copies it into its own, where it is out of date.
 restart 3 "$new"
+head -c 1000000 /dev/zero >large
+for _ in {1..9}; do patiently raftctl put large @large; done # the first segments can be dropped
 agree 3
-patiently raftctl snapshot
-for node in 1 2 3; do restart $node "$old"; done
+for node in 1 2 3; do patiently drops_segments $node; done
+for node in 1 2 3; do
+    stop TERM $node
+    go_back $node "$old" "${options[@]}"
+    patiently settled "$new"
+    patiently compgen -G "n$node/snapshot-*"
+done
 patiently raftctl put back 1
 patiently "$old/raftctl" snapshot
 [ "$("$old/raftctl" get key1)" = value1 ] || die "the release has lost a key"
@@ -95,12 +102,11 @@ agree 3
 
 patiently raftctl upgrade
 stays_learner 4 "node 4 dropped"
-head -c 1000000 /dev/zero >large
-for _ in {1..9}; do patiently raftctl put large @large; done # the first segment can be dropped
+for _ in {1..9}; do patiently raftctl put large @large; done # the upgrade's segment can be dropped
 patiently raftctl snapshot
 stays_learner 5 "snapshot .*that arrived"
 stop TERM 3
-refuses 'newer version' timeout 60 "$old/raftd" n3
+refuses 'state.* newer version' timeout 60 "$old/raftd" n3
 start_version 3 "$new" "${options[@]}"
 patiently raftctl status
 echo "mixed, back and forth without a difference; after the upgrade the release stays outside"

@@ -13,7 +13,8 @@
  * leader's number and its count of DONE commands in the file status-START.
  *
  * SIGTERM closes it with calls under way. SIGUSR1 makes it wait for its calls, get one more command done, and close.
- * With the header of version 0.1.1 it makes blocking calls only. Its threads rest while a file rest-ID exists.
+ * With the header of version 0.1.1 it makes blocking calls only. Its threads rest while a file rest-ID exists. A file
+ * `lost` sets `directory_lost` for one start.
  *
  * With HISTORY_SQLITE the state is in a database (history_database.h), and large results are replies.
  * HISTORY_CARRIER names a carrier. */
@@ -495,7 +496,8 @@ int main(int argc, char **argv)
                                              .load = load,
                                              .log = print_log,
                                              .key_file = argv[5],
-                                             .listen = argv[4]};
+                                             .listen = argv[4],
+                                             .directory_lost = unlink("lost") == 0};
 #ifdef HISTORY_CARRIER
     options.carrier = &HISTORY_CARRIER;
 #endif

@@ -3,6 +3,7 @@
 checks what their callers were told (history_rules.py). A failure keeps the directories, logs and histories."""
 import argparse
 import glob
+import json
 import os
 import pathlib
 import random
@@ -175,6 +176,29 @@ def replace(cluster, member, program):
     return cluster.progress()
 
 
+def voting_disk(cluster, member, asked):
+    """Returns the id of the disk with which a member votes, or None. A member of 0.1.1 cannot be asked."""
+    command = [cluster.options.raftctl, 'status', '--json', '--servers', address(asked, BEHIND_RELAY)]
+    answer = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, check=False).stdout
+    for server in json.loads(answer or '{}').get('servers', []):
+        status = server.get('status') or {}
+        if status.get('node') == asked and not status['joint']:
+            return next((row['store'] for row in status['members'] if row['id'] == member and row['role'] == 'voter'),
+                        None)
+    return None
+
+
+def go_back(cluster, member):
+    """Gives a member the old program, and a new directory."""
+    print(f'member {member} goes back', flush=True)
+    cluster.stop(signal.SIGTERM, member)
+    shutil.rmtree(f'n{member}')
+    pathlib.Path('lost').touch()
+    cluster.programs[member] = cluster.options.old
+    cluster.start(member)
+    cluster.progress()
+
+
 def upgrade(cluster):
     """Upgrades the members and goes back. A new follower sees the leader change from old to new, and back."""
     leader = cluster.progress()
@@ -185,9 +209,11 @@ def upgrade(cluster):
         make_leader(cluster, wanted)
     replace(cluster, leader, cluster.options.member)
     for member in first, second:
-        replace(cluster, member, cluster.options.old)
+        disk = until(f'member {member} to vote', lambda: voting_disk(cluster, member, leader))
+        go_back(cluster, member)
+        until(f'member {member} to vote again', lambda: voting_disk(cluster, member, leader) not in (None, disk))
     pause_leader(cluster, cluster.progress())
-    replace(cluster, leader, cluster.options.old)
+    go_back(cluster, leader)
 
 
 def run(cluster, options):
@@ -240,6 +266,7 @@ def main():
     parser.add_argument('--relay', type=os.path.abspath, help='dgraft_relay: lose, repeat and reorder datagrams')
     parser.add_argument('--key', action='store_true', help='give the members a key')
     parser.add_argument('--old', type=os.path.abspath, help='history_member of a release: upgrade it; needs --relay')
+    parser.add_argument('--raftctl', type=os.path.abspath, help="this tree's, which an upgrade needs, too")
     parser.add_argument('--sqlite', action='store_true', help='for members built with HISTORY_SQLITE: faults strike '
                         'inside their functions; with --old, one member stays old, and no relay is needed')
     parser.add_argument('--no-udp', action='store_true', help='for members built with HISTORY_CARRIER: drop all UDP, '
@@ -247,8 +274,8 @@ def main():
     parser.add_argument('--seconds', type=float, default=0, help='repeat the faults for this long (each strikes once)')
     parser.add_argument('--seed', type=int, default=1, help='decides the order of the faults (1)')
     options = parser.parse_args()
-    if options.old and not options.relay and not options.sqlite:
-        parser.error('--old needs --relay')
+    if options.old and not (options.relay and options.raftctl) and not options.sqlite:
+        parser.error('--old needs --relay and --raftctl')
     if options.no_udp:
         drop_udp()
     history_rules.check_rules()
