@@ -2,6 +2,7 @@
 #include "batch_sums.h"
 #include "min_max.h"
 #include "storage_private.h"
+#include "storage_replay.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -213,6 +214,9 @@ static enum dgraft_status verify_batch(struct dgraft_storage *storage, struct dg
     if (at->is_verified || !dgraft_batch_has_hash(batch) || batch->length > VERIFIED_BYTES_MAX) {
         return DGRAFT_OK;
     }
+    if (storage->reader.replays && batch->number <= storage->reader.opened_batch) {
+        return DGRAFT_OK;
+    }
 
     const size_t records_bytes = (size_t)batch->length - DGRAFT_BATCH_HEADER_BYTES;
     if (size == records_bytes) {
@@ -336,6 +340,16 @@ enum dgraft_status dgraft_storage_read(struct dgraft_storage *storage, dgraft_in
         }
     }
     return DGRAFT_OK;
+}
+
+enum dgraft_status dgraft_storage_replay(struct dgraft_storage *storage, dgraft_index first, dgraft_index last,
+                                         uint8_t *bytes, size_t size, uint32_t *count, size_t *used,
+                                         struct dgraft_why *why)
+{
+    storage->reader.replays = true;
+    const enum dgraft_status status = dgraft_storage_read(storage, first, last, bytes, size, count, used, why);
+    storage->reader.replays = false;
+    return status;
 }
 
 uint64_t dgraft_storage_bytes_after(const struct dgraft_storage *storage, dgraft_index index)

@@ -427,6 +427,7 @@ enum dgraft_status dgraft_storage_take_over(struct dgraft_storage *storage, stru
 
     const bool fresh = storage->writer.fresh;
     storage->log = recovery->log;
+    storage->reader.opened_batch = storage->log.newest.number;
     memset(&recovery->log, 0, sizeof recovery->log);
     dgraft_writer_plan(&storage->writer, dgraft_storage_bytes_after(storage, 0));
     dgraft_snapshots_remove_draft(storage); /* the writes below may need its space */

@@ -650,8 +650,7 @@ static bool apply_from_storage(struct applier *applier, struct apply_pass *pass,
     }
 
     last = dgraft_min(applier->applied + max, last);
-    const enum dgraft_status status =
-        dgraft_log_read(applier->log, first, last, applier->scratch.capacity, &applier->scratch, &read, pass->why);
+    const enum dgraft_status status = dgraft_log_replay(applier->log, first, last, &applier->scratch, &read, pass->why);
     if (status == DGRAFT_STATUS_DAMAGED) {
         applier->retry_at_ns = applier->base->now_ns + READ_RETRY_NS; /* a snapshot may have to come first */
         pass->result = APPLY_DAMAGED;

@@ -1,5 +1,6 @@
 /* Reads entries from the storage. Each caller decides what a failure means. */
 #include "log.h"
+#include "storage_replay.h"
 
 #include <remedies.h>
 #include <stdlib.h>
@@ -7,22 +8,42 @@
 /* Space for any entry but a command. */
 #define SMALL_RECORD_BYTES LOG_CORE_ENTRY_BYTES
 
-enum dgraft_status dgraft_log_read(const struct log *log, dgraft_index first, dgraft_index last, size_t room,
-                                   struct bytes *buffer, struct log_read *read, struct dgraft_why *why)
+struct read_request {
+    dgraft_index first;
+    dgraft_index last;
+    size_t room;
+    bool replays;
+};
+
+static enum dgraft_status read_records(const struct log *log, struct read_request request, struct bytes *buffer,
+                                       struct log_read *read, struct dgraft_why *why)
 {
     enum dgraft_status status = DGRAFT_STATUS_TOO_LARGE;
     *read = (struct log_read){.count = 0};
     for (int attempt = 0; attempt < 2 && status == DGRAFT_STATUS_TOO_LARGE; attempt++) {
-        if (!dgraft_bytes_reserve(buffer, room)) {
+        if (!dgraft_bytes_reserve(buffer, request.room)) {
             return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
         }
         atomic_store(&log->base->health.turn_waits_for_disk, true);
-        status = dgraft_storage_read(log->storage, first, last, buffer->bytes, room, &read->count, &read->bytes, why);
+        status = (request.replays ? dgraft_storage_replay : dgraft_storage_read)(
+            log->storage, request.first, request.last, buffer->bytes, request.room, &read->count, &read->bytes, why);
         atomic_store(&log->base->health.turn_waits_for_disk, false);
-        room = read->bytes; /* of the first record, if that is too large */
-        last = first;
+        request.room = read->bytes; /* of the first record, if that is too large */
+        request.last = request.first;
     }
     return status;
+}
+
+enum dgraft_status dgraft_log_read(const struct log *log, dgraft_index first, dgraft_index last, size_t room,
+                                   struct bytes *buffer, struct log_read *read, struct dgraft_why *why)
+{
+    return read_records(log, (struct read_request){first, last, room, .replays = false}, buffer, read, why);
+}
+
+enum dgraft_status dgraft_log_replay(const struct log *log, dgraft_index first, dgraft_index last, struct bytes *buffer,
+                                     struct log_read *read, struct dgraft_why *why)
+{
+    return read_records(log, (struct read_request){first, last, buffer->capacity, .replays = true}, buffer, read, why);
 }
 
 enum dgraft_status dgraft_log_read_header(const struct log *log, dgraft_index index, struct dgraft_record *record,

@@ -1,5 +1,6 @@
 /* Torn and damaged batches whose records still have the right CRC32C, in segments of both versions. */
 #include "disk_format.h"
+#include "storage_replay.h"
 #include "storage_rig.h"
 
 #include <criterion/criterion.h>
@@ -254,6 +255,12 @@ Test(batch_sums, keep_a_running_node_from_reading_such_damage, .fini = end)
     keep_old_rows(batch_at(0), ROWS_PLAIN);
     cr_assert_eq(read_entries(FIRST, FEW), DGRAFT_STATUS_DAMAGED);
     cr_assert_eq(read_entries(FIRST + 1, 1), DGRAFT_STATUS_DAMAGED, "a part of the batch");
+
+    uint8_t bytes[RECORD_BYTES];
+    uint32_t count;
+    size_t used;
+    cr_assert_eq(dgraft_storage_replay(storage, FIRST + 1, FIRST + 1, bytes, sizeof bytes, &count, &used, &why),
+                 DGRAFT_STATUS_DAMAGED, "the batch is newer than the open");
 }
 
 static int64_t tell_no_free_bytes(struct dgraft_fs *fs, int file)
