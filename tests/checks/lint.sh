@@ -61,7 +61,7 @@ cut -f 1 "$work/shipped" >"$work/names"
 # BUILD has no command for programs that scripts compile: they get every folder.
 includes=(--extra-arg=-D_GNU_SOURCE)
 for folder in "${public[@]}" "${folders[@]}" -Itests/unit/{storage,node/admin,tools} -Itests/{,fuzz/}support \
-    -Inode/driver/private -Idocs/examples/core{,/host}; do
+    -Inode/driver/private -Itests/delivery/compat/programs -Idocs/examples/core{,/host}; do
     includes+=("--extra-arg=-I$PWD/${folder#-I}")
 done
 (cd "$work" && cmake -P "$OLDPWD/tools/cmake/CoreFiles.cmake") # for the programs that include dgraft_core.h

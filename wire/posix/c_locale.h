@@ -38,13 +38,11 @@ static inline bool dgraft_same_letters(const char *a, const char *b)
 /* Writes a duration in seconds, such as "5" or "0.25". Returns text. */
 static inline const char *dgraft_seconds_text(uint64_t ns, char text[SECONDS_TEXT_BYTES])
 {
-    uint32_t fraction = (uint32_t)(ns % NS_PER_S);
-    int digits = 9;
-    for (; digits > 0 && fraction % 10 == 0; digits--) {
-        fraction /= 10;
+    int end = snprintf(text, SECONDS_TEXT_BYTES, "%" PRIu64 ".%09" PRIu64, ns / NS_PER_S, ns % NS_PER_S);
+    while (text[end - 1] == '0') {
+        end--;
     }
-    (void)snprintf(text, SECONDS_TEXT_BYTES, "%" PRIu64 "%s%.*" PRIu32, ns / NS_PER_S, digits > 0 ? "." : "", digits,
-                   fraction);
+    text[text[end - 1] == '.' ? end - 1 : end] = '\0';
     return text;
 }
 
