@@ -61,7 +61,7 @@ node_folder(client/kv kv_calls.c kv_frontend.c kv_page.c kv_request.c)
 node_folder(client/caller caller_calls.c caller_frontend.c caller_request.c)
 node_folder(runtime background_thread.c forks.c listen_default.c loop_role.c node.c node_calls.c node_keys.c
     node_loop.c node_machine.c node_open.c stall_timer.c)
-node_folder(replica/base replica_base.c replica_bookmark.c replica_describe.c replica_leader.c replica_loss.c
+node_folder(replica/base dispatcher.c replica_base.c replica_bookmark.c replica_describe.c replica_leader.c replica_loss.c
     replica_replies.c replica_pending.c)
 node_folder(replica/callers callers.c callers_answers.c callers_decisions.c callers_pool.c callers_program.c
     callers_replies.c callers_sessions.c callers_waiting.c)
@@ -70,7 +70,7 @@ node_folder(replica/calls replica_call_count.c replica_call_pool.c replica_call_
 node_folder(replica/bootstrap bootstrap.c bootstrap_discovery.c bootstrap_names.c bootstrap_serve.c bootstrap_sockets.c)
 node_folder(replica/operate replica_backup.c replica_operate.c replica_operate_save.c replica_operate_serve.c
     replica_operate_turn.c replica_removed.c)
-node_folder(replica replica.c replica_directory.c replica_freeze.c replica_hand_over.c replica_report.c replica_restore.c replica_save.c replica_serve.c
+node_folder(replica replica.c replica_directory.c replica_dispatch.c replica_save_relay.c replica_freeze.c replica_hand_over.c replica_report.c replica_restore.c replica_save.c replica_serve.c
     replica_status.c)
 node_folder(replica/check replica_check.c replica_check_folder.c replica_check_input.c replica_check_kill.c
     replica_check_plan.c replica_check_process.c replica_check_report.c replica_check_run.c replica_check_save.c

@@ -12,9 +12,12 @@ static _Thread_local struct dgraft_driver *stepping;
 
 void dgraft_driver_broken(struct dgraft_driver *driver, const char *rule)
 {
+    /* A program's own loop may never come to a line, and the process must end at once. */
+    const bool may_log =
+        driver->base.options.sink.log != NULL && dgraft_machine_dispatch(&driver->base.options.machine) == NULL;
     dgraft_driver_flight_save(driver);
-    dgraft_base_stop_deferring(&driver->base);
-    if (driver->base.options.sink.log != NULL) {
+    if (may_log) {
+        dgraft_base_stop_deferring(&driver->base);
         dgraft_base_log(&driver->base, DGRAFT_LOG_ERROR,
                         "node %u ends, because going on could lose data: broken invariant: %s",
                         driver->base.identity.node, rule);

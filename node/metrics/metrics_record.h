@@ -35,12 +35,21 @@ struct append_marks {
 };
 
 /* The program's functions for which commands wait. LOOK includes `done`, and the `ready` of reads. SAVE
- * includes `freeze`, `load` and `digest`, but not the saving of a frozen view. */
-enum callback_kind { CALLBACK_APPLY, CALLBACK_ACCEPT, CALLBACK_QUERY, CALLBACK_LOOK, CALLBACK_SAVE, CALLBACK_KINDS };
+ * includes `freeze`, `load` and `digest`, but not the saving of a frozen view. DISPATCH is the wait for the
+ * program's own loop, which the others leave out. */
+enum callback_kind {
+    CALLBACK_APPLY,
+    CALLBACK_ACCEPT,
+    CALLBACK_QUERY,
+    CALLBACK_LOOK,
+    CALLBACK_SAVE,
+    CALLBACK_DISPATCH,
+    CALLBACK_KINDS
+};
 
 static inline const char *dgraft_callback_name(enum callback_kind kind)
 {
-    static const char *const names[CALLBACK_KINDS] = {"apply", "accept", "query", "look", "save"};
+    static const char *const names[CALLBACK_KINDS] = {"apply", "accept", "query", "look", "save", "dispatch"};
     return names[kind];
 }
 

@@ -29,9 +29,8 @@ static bool is_cancelled(struct dgraft_replica *replica)
 }
 
 /* A start that is cancelled, or short of resources, puts its save off, so that the state is not taken for unreadable. */
-bool dgraft_replica_call_save(void *context, struct dgraft_snapshot_writer *to)
+static bool save_state(struct dgraft_replica *replica, struct dgraft_snapshot_writer *to)
 {
-    struct dgraft_replica *replica = context;
     const struct dgraft_replica_options *program = &replica->program;
     struct dgraft_replica_writer writer = {.to = to};
 
@@ -52,6 +51,15 @@ bool dgraft_replica_call_save(void *context, struct dgraft_snapshot_writer *to)
     return saved && !atomic_load(&replica->lost);
 }
 
+bool dgraft_replica_call_save(void *context, struct dgraft_snapshot_writer *to)
+{
+    struct dgraft_replica *replica = context;
+    if (dgraft_dispatcher_must_offer(&replica->dispatcher)) {
+        return dgraft_replica_relay_save(replica, save_state, to);
+    }
+    return save_state(replica, to);
+}
+
 void dgraft_replica_write(struct dgraft_replica_writer *writer, const void *bytes, size_t size)
 {
     (void)dgraft_snapshot_write(writer->to, bytes, size); /* after a failure the node discards the snapshot */
@@ -70,14 +78,21 @@ unsigned dgraft_replica_save_version(const struct dgraft_replica_writer *writer)
     return writer->to->version;
 }
 
-static void begin_replacing(struct dgraft_replica *replica, const char *function)
+/* Waits for the save of a view, and for the disk. A second call finds nothing to wait for. */
+static void prepare_replacing(struct dgraft_replica *replica)
 {
     dgraft_replica_enter(replica, "save");
     dgraft_replica_await_thaw(replica);
-    dgraft_callers_replies_clear(&replica->pool->callers.replies);
-    atomic_store(&replica->lost, false);
     atomic_store(&replica->marker.applies, true);
     dgraft_replica_distrust(replica);
+    dgraft_replica_return(replica);
+}
+
+static void begin_replacing(struct dgraft_replica *replica, const char *function)
+{
+    prepare_replacing(replica);
+    dgraft_callers_replies_clear(&replica->pool->callers.replies);
+    atomic_store(&replica->lost, false);
     atomic_store(&replica->batch.lacks_room, false);
     replica->batch.open = replica->batch.replaces = replica->program.commit != NULL;
     dgraft_replica_enter(replica, function);
@@ -93,15 +108,19 @@ static bool end_replacing(struct dgraft_replica *replica, bool replaced)
     return true;
 }
 
-static bool call_clear(void *context)
+/* Ends the transaction of a `clear` or `load`. Returns false if that has lost the state. */
+static bool commit_without_bookmark(struct dgraft_replica *replica)
 {
-    struct dgraft_replica *replica = context;
-    begin_replacing(replica, "clear");
-    const bool cleared = end_replacing(replica, replica->program.clear(replica->program.state));
-    if (cleared && replica->program.commit != NULL) {
+    if (replica->program.commit != NULL) {
         dgraft_calls_apply_durably(replica, NULL, 0, &(struct dgraft_bookmark){.cluster = 0});
     }
-    return cleared && !atomic_load(&replica->lost);
+    return !atomic_load(&replica->lost);
+}
+
+static bool clear_state(struct dgraft_replica *replica)
+{
+    begin_replacing(replica, "clear");
+    return end_replacing(replica, replica->program.clear(replica->program.state)) && commit_without_bookmark(replica);
 }
 
 /* An atomic load needs room beside the old state, which is lost by now. LMDB reuses pages only two commits after they
@@ -114,10 +133,10 @@ static void make_room_for_load(struct dgraft_replica *replica)
     if (replica->batch.is_final || replica->private_options.makes_room) {
         return; /* a restore has no lost.mark, and such a program knows when clearing would not help */
     }
-    (void)call_clear(replica);
+    (void)clear_state(replica);
 }
 
-static bool call_load(struct dgraft_replica_reader *reader)
+static bool load_state(struct dgraft_replica_reader *reader)
 {
     struct dgraft_replica *replica = reader->replica;
     const struct dgraft_replica_options *program = &replica->program;
@@ -128,14 +147,52 @@ static bool call_load(struct dgraft_replica_reader *reader)
     return end_replacing(replica, loaded);
 }
 
+/* A `load` or `clear`, with all that the program's own loop must not come between. */
+struct replacement {
+    struct dgraft_replica *replica;
+    struct dgraft_replica_reader *reader; /* NULL: the state is cleared */
+    bool returns_to_loop;                 /* before the driver commits the load with its bookmark */
+    bool is_done;
+};
+
+static void run_replacement(void *argument)
+{
+    struct replacement *replacement = argument;
+    if (replacement->reader == NULL) {
+        replacement->is_done = clear_state(replacement->replica);
+        return;
+    }
+
+    replacement->is_done = load_state(replacement->reader);
+    if (replacement->is_done && replacement->returns_to_loop) {
+        replacement->is_done = commit_without_bookmark(replacement->replica);
+    }
+}
+
+static bool replace_state(struct dgraft_replica *replica, struct dgraft_replica_reader *reader)
+{
+    struct replacement replacement = {replica, reader, dgraft_dispatcher_must_offer(&replica->dispatcher), false};
+    if (replacement.returns_to_loop) {
+        prepare_replacing(replica); /* here, so that it does not hold up the loop */
+    }
+
+    dgraft_dispatcher_call(&replica->dispatcher, run_replacement, &replacement);
+    return replacement.is_done;
+}
+
+static bool call_clear(void *replica)
+{
+    return replace_state(replica, NULL);
+}
+
 bool dgraft_replica_call_load(void *context, const uint8_t *bytes, size_t size)
 {
-    return call_load(&(struct dgraft_replica_reader){.replica = context, .bytes = bytes, .size = size});
+    return replace_state(context, &(struct dgraft_replica_reader){.replica = context, .bytes = bytes, .size = size});
 }
 
 static bool call_load_from(void *context, struct snapshot_loader *loader)
 {
-    return call_load(&(struct dgraft_replica_reader){.replica = context, .loader = loader});
+    return replace_state(context, &(struct dgraft_replica_reader){.replica = context, .loader = loader});
 }
 
 size_t dgraft_replica_take(struct dgraft_replica_reader *reader, void *bytes, size_t size)
@@ -162,6 +219,7 @@ uint64_t dgraft_replica_bytes_left(const struct dgraft_replica_reader *reader)
     return reader->loader != NULL ? dgraft_loader_bytes_left(reader->loader) : reader->size;
 }
 
+/* Only the thread that opens or restores calls this. */
 static bool call_is_empty(void *context)
 {
     struct dgraft_replica *replica = context;
@@ -173,13 +231,26 @@ static bool call_is_empty(void *context)
 
 _Static_assert(DGRAFT_REPLICA_NO_DIGEST == DGRAFT_NO_DIGEST, "the driver understands a failed digest");
 
+struct digest_call {
+    struct dgraft_replica *replica;
+    uint32_t version;
+    uint64_t digest;
+};
+
+static void compute_digest(void *argument)
+{
+    struct digest_call *call = argument;
+    struct dgraft_replica *replica = call->replica;
+    dgraft_replica_enter(replica, "digest");
+    call->digest = atomic_load(&replica->lost) ? 0 : replica->program.digest(replica->program.state, call->version);
+    dgraft_replica_return(replica);
+}
+
 uint64_t dgraft_replica_call_digest(void *context, uint32_t version)
 {
-    struct dgraft_replica *replica = context;
-    dgraft_replica_enter(replica, "digest");
-    const uint64_t digest = atomic_load(&replica->lost) ? 0 : replica->program.digest(replica->program.state, version);
-    dgraft_replica_return(replica);
-    return atomic_load(&replica->lost) ? DGRAFT_NO_DIGEST : digest;
+    struct digest_call call = {.replica = context, .version = version};
+    dgraft_dispatcher_call(&call.replica->dispatcher, compute_digest, &call);
+    return atomic_load(&call.replica->lost) ? DGRAFT_NO_DIGEST : call.digest;
 }
 
 struct dgraft_state_machine dgraft_replica_machine(struct dgraft_replica *replica)
@@ -198,6 +269,7 @@ struct dgraft_state_machine dgraft_replica_machine(struct dgraft_replica *replic
         .is_past_bookmark = replica->private_options.is_past_bookmark,
         .ahead = {replica->private_options.ahead_to, replica->private_options.keep_ahead,
                   replica->private_options.keeper},
+        .dispatch = replica->dispatcher.is_on ? &replica->dispatcher.waits : NULL,
         .footprint = replica->private_options.footprint,
         .reserve = replica->private_options.reserve.lend != NULL ? &replica->private_options.reserve : NULL};
     if (program->freeze != NULL) {

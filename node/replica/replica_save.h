@@ -34,4 +34,11 @@ void dgraft_replica_await_thaw(struct dgraft_replica *replica);
 /* Returns whether this thread is in dgraft_replica_open. */
 bool dgraft_replica_is_opener(struct dgraft_replica *replica);
 
+/* replica_save_relay.c */
+
+/* Runs `save` on the program's thread, and writes its bytes to `to` on this one. Returns false if either has failed. */
+bool dgraft_replica_relay_save(struct dgraft_replica *replica,
+                               bool (*save)(struct dgraft_replica *replica, struct dgraft_snapshot_writer *to),
+                               struct dgraft_snapshot_writer *to);
+
 #endif

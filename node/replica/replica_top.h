@@ -24,6 +24,11 @@ void dgraft_replica_explain_refusal(struct dgraft_replica *replica, const struct
  * election timeout at most. Called with the lock held. */
 void dgraft_replica_hand_over(struct dgraft_replica *replica);
 
+/* Turns the dispatcher on, if the program has a loop of its own. Returns false and a sentence on failure. */
+bool dgraft_replica_open_dispatcher(struct dgraft_replica *replica, struct dgraft_why *why);
+/* Before the node closes: ends its threads, and runs the work that they still offer to this one. */
+void dgraft_replica_end_dispatching(struct dgraft_replica *replica);
+
 /* Answers other members' requests. */
 void dgraft_replica_serve(void *context, struct dgraft_driver *driver, const struct dgraft_request *request);
 

@@ -153,6 +153,17 @@ void dgraft_node_set_caller(struct dgraft_node *node, const struct driver_upper_
     dgraft_loop_wake(&node->loop);
 }
 
+void dgraft_node_call_standby(struct dgraft_node *node)
+{
+    dgraft_stall_timer_expire(&node->loop.role.stall);
+}
+
+bool dgraft_node_end_turns(struct dgraft_node *node)
+{
+    dgraft_loop_ask_to_stop(&node->loop);
+    return atomic_load(&node->loop.ended) == LOOP_THREADS;
+}
+
 void dgraft_node_wake(struct dgraft_node *node)
 {
     dgraft_loop_wake(&node->loop);

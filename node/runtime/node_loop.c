@@ -422,6 +422,7 @@ static void *loop_main(void *context)
             clear_wakes(loop); /* a turn follows anyway */
         }
     }
+    atomic_fetch_add(&loop->ended, 1);
     return NULL;
 }
 
@@ -523,12 +524,18 @@ enum dgraft_status dgraft_loop_start(struct node_loop *loop)
     return DGRAFT_OK;
 }
 
-void dgraft_loop_stop(struct node_loop *loop)
+void dgraft_loop_ask_to_stop(struct node_loop *loop)
 {
     uint64_t one = 1;
     atomic_store(&loop->stopping, true);
     ssize_t written = write(loop->wake_fd, &one, sizeof one);
     (void)written;
+    dgraft_stall_timer_end(&loop->role.stall);
+}
+
+void dgraft_loop_stop(struct node_loop *loop)
+{
+    dgraft_loop_ask_to_stop(loop);
     end_threads(loop, LOOP_THREADS);
     (void)pthread_mutex_lock(&loop->turn);
     loop->turn_due_at_ns = 0;

@@ -71,6 +71,7 @@ struct node_loop {
     bool takes_calls; /* it opens datagrams with the callers' key */
 
     atomic_bool stopping;
+    atomic_uint ended;       /* how many of `threads` have seen that */
     atomic_bool turn_wanted; /* by another thread, so an idle turn is not enough */
     atomic_bool asleep; /* a thread polls `wake_fd`, or is about to: the first thread with new work clears this, and
                            wakes it */
@@ -105,6 +106,9 @@ enum dgraft_status dgraft_loop_open(struct node_loop *loop);
 
 /* Starts the threads. Returns OK or NO_MEMORY; after an error no thread runs. */
 enum dgraft_status dgraft_loop_start(struct node_loop *loop);
+
+/* Lets the threads that run the loop end, and does not wait for that. */
+void dgraft_loop_ask_to_stop(struct node_loop *loop);
 
 /* Ends the threads; no sync is under way afterwards. */
 void dgraft_loop_stop(struct node_loop *loop);

@@ -1,6 +1,7 @@
 /* Notes the entries that are being applied (node_machine.h). */
 #include "node_machine.h"
 
+#include "machine_stream.h"
 #include "min_max.h"
 #include "node_loop.h"
 
@@ -39,15 +40,21 @@ static bool goes_alone(const struct node_machine *machine, dgraft_index first, d
            (first <= machine->noted_to && last + SINGLE_ENTRIES > machine->noted_to && machine->singles_ns > 0);
 }
 
-void dgraft_node_machine_apply(void *context, const struct dgraft_applied *entries, size_t count,
-                               const struct dgraft_bookmark *bookmark)
+struct noted_batch {
+    struct node_machine *machine;
+    const struct dgraft_applied *entries;
+    size_t count;
+    const struct dgraft_bookmark *bookmark;
+};
+
+static void apply_with_notes(void *argument)
 {
-    struct node_machine *machine = context;
+    const struct noted_batch *batch = argument;
+    struct node_machine *machine = batch->machine;
+    const struct dgraft_applied *entries = batch->entries;
+    const struct dgraft_bookmark *bookmark = batch->bookmark;
+    const size_t count = batch->count;
     size_t done = 0;
-    if (count == 0 || entries[0].position.index > machine->noted_to) {
-        call_program(machine, entries, count, bookmark);
-        return;
-    }
 
     while (count - done > 1 && goes_alone(machine, entries[done].position.index, entries[count - 1].position.index)) {
         const dgraft_time_ns began_ns = dgraft_loop_now_ns();
@@ -62,6 +69,26 @@ void dgraft_node_machine_apply(void *context, const struct dgraft_applied *entri
     apply_marked(machine, &entries[done], count - done, bookmark);
     dgraft_apply_marker_end(&machine->marker);
     dgraft_apply_marker_write(machine->file, &machine->marker);
+}
+
+void dgraft_node_machine_apply(void *context, const struct dgraft_applied *entries, size_t count,
+                               const struct dgraft_bookmark *bookmark)
+{
+    struct node_machine *machine = context;
+    if (count == 0 || entries[0].position.index > machine->noted_to) {
+        call_program(machine, entries, count, bookmark);
+        return;
+    }
+
+    /* The notes are taken on the thread that applies. Otherwise each entry would wait for the program's loop, and be
+     * blamed for a crash of that loop. */
+    const struct dgraft_machine_dispatch *dispatch = dgraft_machine_dispatch(&machine->program);
+    struct noted_batch batch = {machine, entries, count, bookmark};
+    if (dispatch != NULL) {
+        dispatch->call(dispatch->context, apply_with_notes, &batch);
+    } else {
+        apply_with_notes(&batch);
+    }
 }
 
 void dgraft_node_machine_open(struct node_machine *machine, const struct dgraft_state_machine *program,

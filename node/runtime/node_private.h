@@ -46,6 +46,12 @@ void dgraft_node_note_joined(struct dgraft_node *node, dgraft_index index);
 /* As dgraft_driver_set_upper_layer. */
 void dgraft_node_set_caller(struct dgraft_node *node, const struct driver_upper_layer *caller);
 
+/* For a callback that will take long: lets a standby thread take over the loop at once. */
+void dgraft_node_call_standby(struct dgraft_node *node);
+
+/* Asks the threads that run turns to end. Returns whether they have, so that dgraft_node_close waits for no callback. */
+bool dgraft_node_end_turns(struct dgraft_node *node);
+
 /* Makes the node take a turn, because its caller has work. It may be called in callbacks, too. */
 void dgraft_node_wake(struct dgraft_node *node);
 

@@ -6,6 +6,8 @@
 #include "machine_footprint.h"
 #include "snapshot_state.h"
 
+#include <stdatomic.h>
+
 struct snapshot_loader;
 
 /* For a stored state that has commands up to entry `last`, although its bookmark is older. Applying the earlier ones
@@ -17,6 +19,15 @@ struct dgraft_machine_ahead {
     dgraft_index last;
     enum dgraft_status (*keep)(void *context, struct dgraft_why *why);
     void *context;
+};
+
+/* For a machine whose functions run on the program's own thread: each call waits until the program dispatches it. */
+struct dgraft_machine_dispatch {
+    /* Runs a function on that thread. The machine's functions then run within it, without waiting again. */
+    void (*call)(void *context, void (*run)(void *argument), void *argument);
+    void *context;
+    atomic_bool is_waiting;
+    _Atomic dgraft_time_ns waited_ns; /* the sum of the waits that have ended */
 };
 
 /* What the state machine of a replica can do beyond driver.h. Its `apply_durably` also writes answers to remember. Each
@@ -49,6 +60,7 @@ struct dgraft_machine_extension {
 
     const struct dgraft_storage_reserve *reserve;     /* for the log; NULL: none */
     const struct dgraft_machine_footprint *footprint; /* NULL: unknown */
+    const struct dgraft_machine_dispatch *dispatch;   /* NULL: its functions run on the calling thread */
     struct dgraft_machine_ahead ahead;                /* all zero: none */
 
     /* The program has a stored state that it can save, and that may have had data before its first start. */
@@ -67,6 +79,23 @@ static inline const struct dgraft_machine_footprint *
 dgraft_machine_footprint(const struct dgraft_state_machine *machine)
 {
     return machine->extension != NULL ? machine->extension->footprint : NULL;
+}
+
+static inline const struct dgraft_machine_dispatch *dgraft_machine_dispatch(const struct dgraft_state_machine *machine)
+{
+    return machine->extension != NULL ? machine->extension->dispatch : NULL;
+}
+
+static inline bool dgraft_machine_awaits_dispatch(const struct dgraft_state_machine *machine)
+{
+    const struct dgraft_machine_dispatch *dispatch = dgraft_machine_dispatch(machine);
+    return dispatch != NULL && atomic_load(&dispatch->is_waiting);
+}
+
+static inline dgraft_time_ns dgraft_machine_waited_ns(const struct dgraft_state_machine *machine)
+{
+    const struct dgraft_machine_dispatch *dispatch = dgraft_machine_dispatch(machine);
+    return dispatch != NULL ? atomic_load(&dispatch->waited_ns) : 0;
 }
 
 /* Returns whether the machine writes answers for retries. */

@@ -51,6 +51,8 @@ static const struct row {
     [TROUBLE_TOO_OLD] = {.usual = "start a newer program with the same directory"},
     [TROUBLE_NO_MEMBER] = {.usual = "stop it, or add it to the cluster"},
     [TROUBLE_STUCK] = {.usual = "look for a lock that it cannot get, or for other work that takes long"},
+    [TROUBLE_NOT_DISPATCHED] =
+        {.usual = "let its event loop watch dgraft_replica_descriptor, and look for work that blocks that loop"},
     [TROUBLE_CLOCK] = {.usual = "correct the clocks; the log's time runs a little slower until they have caught up"},
 };
 

@@ -202,7 +202,7 @@ enum loader_step dgraft_applier_restore_unlocked(struct applier *applier, struct
 
 void dgraft_applier_begin_snapshot_call(struct applier *applier)
 {
-    applier->snapshot_call_ns = dgraft_base_clock_ns(applier->base);
+    applier->snapshot_call_ns = dgraft_base_machine_clock_ns(applier->base);
     applier->in_snapshot_call = true; /* while this thread still has the lock */
     if (!dgraft_base_begin_apply(applier->base)) {
         applier->in_snapshot_call = false;

@@ -28,6 +28,8 @@ struct apply_backpressure {
     dgraft_time_ns log_at_ns;
 };
 
+#define APPLY_WARN_EVERY_NS (10 * NS_PER_S) /* between two lines about a slow program */
+
 /* The state machine's call under way, as seen by the turns beside it. */
 struct apply_watchdog {
     dgraft_time_ns since_ns;         /* time of the first of these turns; 0: there was none */
@@ -35,6 +37,8 @@ struct apply_watchdog {
     dgraft_time_ns progress_at_ns;   /* when that was last seen; at first since_ns */
     dgraft_time_ns ask_at_ns;        /* when to ask the voters again to lead; 0: they were not asked */
     dgraft_time_ns refuses_until_ns; /* until then this node does not take over from a leader */
+    dgraft_time_ns waited_ns;        /* for the program's thread, as last seen (struct dgraft_machine_dispatch) */
+    dgraft_time_ns warn_at_ns;       /* the earliest time for the next line about a late loop */
 };
 
 /* What this node compares with the other members (applier_checkpoints.c). */
@@ -333,6 +337,8 @@ uint32_t dgraft_applier_entries_to_take(struct applier *applier, const struct dg
 /* Call it in each turn beside a call of the state machine. Returns a TRANSFER if another node should lead. */
 bool dgraft_applier_watchdog_event(struct applier *applier, struct dgraft_event *event);
 void dgraft_applier_machine_returned(struct applier *applier);
+/* Returns since when the call under way has run, or has waited for the program's thread; 0: only just. */
+dgraft_time_ns dgraft_applier_called_at_ns(const struct applier *applier);
 /* Notes that the call under way is not stuck. Any thread. */
 void dgraft_applier_note_progress(struct applier *applier);
 /* Returns whether this node should not take over from a leader that asks it to, because its machine is slow. */

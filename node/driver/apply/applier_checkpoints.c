@@ -51,7 +51,7 @@ static uint64_t compute_digest(struct applier *applier)
 {
     const uint32_t version = dgraft_sessions_version(&applier->sessions);
     const struct dgraft_state_machine *machine = &applier->base->options.machine;
-    const dgraft_time_ns began_ns = dgraft_base_clock_ns(applier->base);
+    const dgraft_time_ns began_ns = dgraft_base_machine_clock_ns(applier->base);
     const bool beside = dgraft_base_begin_apply(applier->base);
     const uint64_t digest = machine->digest(machine->context, version);
     if (beside) {
@@ -59,7 +59,7 @@ static uint64_t compute_digest(struct applier *applier)
         dgraft_applier_resume(applier);
     }
 
-    const dgraft_time_ns took_ns = dgraft_base_clock_ns(applier->base) - began_ns;
+    const dgraft_time_ns took_ns = dgraft_base_machine_clock_ns(applier->base) - began_ns;
     dgraft_metrics_time_callback(&applier->base->metrics, CALLBACK_SAVE, took_ns);
     applier->checkpoints.digest_every_ns = DIGEST_SHARE * took_ns;
 

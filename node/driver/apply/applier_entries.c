@@ -19,7 +19,6 @@
 #define APPLY_AHEAD UINT64_C(16)
 
 /* How often a slow state machine is reported in the log. */
-#define WARN_EVERY_NS (10 * NS_PER_S)
 
 /* When to try again after entries could not be read. */
 #define READ_RETRY_NS (200 * NS_PER_MS)
@@ -95,7 +94,7 @@ static void adapt_batch(struct applier *applier, size_t commands, dgraft_time_ns
         double_batch(applier);
     }
     if (took_ns > base->options.core.election_timeout_ns / 2 && base->now_ns >= applier->warn_at_ns) {
-        applier->warn_at_ns = base->now_ns + WARN_EVERY_NS;
+        applier->warn_at_ns = base->now_ns + APPLY_WARN_EVERY_NS;
         dgraft_base_log(applier->base, DGRAFT_LOG_WARNING, "the state machine took %llu ms to apply %zu command%s",
                         (unsigned long long)(took_ns / NS_PER_MS), commands, commands == 1 ? "" : "s");
     }
@@ -151,7 +150,7 @@ static size_t hand_over(struct applier *applier, size_t commands)
 {
     const struct dgraft_applied *newest = &applier->batch[commands - 1];
     const struct dgraft_bookmark bookmark = dgraft_applier_bookmark_at(applier, newest->position, newest->log_time_ns);
-    const dgraft_time_ns began_ns = dgraft_base_clock_ns(applier->base);
+    const dgraft_time_ns began_ns = dgraft_base_machine_clock_ns(applier->base);
     if (!run_machine(applier, commands, &bookmark)) {
         size_t stored = 0;
         while (stored + 1 < commands && dgraft_applier_has_applied(applier, applier->batch[stored].position.index)) {
@@ -161,11 +160,12 @@ static size_t hand_over(struct applier *applier, size_t commands)
         return stored;
     }
 
-    const dgraft_time_ns took_ns = dgraft_base_clock_ns(applier->base) - began_ns;
+    const dgraft_time_ns took_ns = dgraft_base_machine_clock_ns(applier->base) - began_ns;
+    const dgraft_time_ns ended_ns = began_ns + took_ns + dgraft_machine_waited_ns(&applier->base->options.machine);
     dgraft_histogram_add(&applier->base->metrics.apply, took_ns, 1);
     dgraft_metrics_time_callback(&applier->base->metrics, CALLBACK_APPLY, took_ns);
     dgraft_metrics_note_applied(&applier->base->metrics, bookmark.position.index,
-                                dgraft_max(began_ns + took_ns, applier->base->now_ns));
+                                dgraft_max(ended_ns, applier->base->now_ns));
     adapt_batch(applier, commands, took_ns);
     return commands;
 }

@@ -7,8 +7,40 @@
  * machine has taken half as long refuses: it is most likely applying the same command. It still refuses for a while
  * after the call, because the next one may be just as slow.
  *
- * Saving a large state takes long without being stuck, so a leader counts from the last bytes that were saved. */
+ * Saving a large state takes long without being stuck, so a leader counts from the last bytes that were saved.
+ *
+ * With a loop of its own, the program may be late to begin a call. That wait is watched like a call, and the call's own
+ * time begins after it. */
 #include "applier.h"
+#include "min_max.h"
+
+/* Takes the waits for the program's thread that have ended since the last look. */
+static void note_dispatches(struct applier *applier)
+{
+    struct base *base = applier->base;
+    struct apply_watchdog *watchdog = &applier->watchdog;
+    const dgraft_time_ns late_ns = dgraft_machine_waited_ns(&base->options.machine) - watchdog->waited_ns;
+    if (late_ns == 0) {
+        return;
+    }
+
+    watchdog->waited_ns += late_ns;
+    watchdog->since_ns = 0;
+    if (late_ns > base->options.core.election_timeout_ns / 2 && base->now_ns >= watchdog->warn_at_ns) {
+        watchdog->warn_at_ns = base->now_ns + APPLY_WARN_EVERY_NS;
+        dgraft_base_log(base, DGRAFT_LOG_WARNING,
+                        "the program did not call dgraft_replica_dispatch for %llu ms, while work was waiting",
+                        (unsigned long long)(late_ns / NS_PER_MS));
+    }
+}
+
+/* The metric includes the wait under way, so that it names a loop that never dispatches again. */
+static void count_waits(struct applier *applier, dgraft_time_ns waiting_ns)
+{
+    _Atomic uint64_t *counted_ns = &applier->base->metrics.callbacks_ns[CALLBACK_DISPATCH];
+    const uint64_t before_ns = atomic_load_explicit(counted_ns, memory_order_relaxed);
+    dgraft_counter_add(counted_ns, dgraft_sub_or_zero(applier->watchdog.waited_ns + waiting_ns, before_ns));
+}
 
 static bool hears_voter(const struct applier *applier)
 {
@@ -28,8 +60,10 @@ static bool ask_voters(struct applier *applier, dgraft_time_ns took_ns, struct d
         return false;
     }
     if (watchdog->ask_at_ns == 0) {
-        dgraft_base_log(applier->base, DGRAFT_LOG_WARNING,
-                        "a function of the program has not returned for %llu ms: another node is to lead",
+        const bool is_late = dgraft_machine_awaits_dispatch(&applier->base->options.machine);
+        dgraft_base_log(applier->base, DGRAFT_LOG_WARNING, "%s for %llu ms: another node is to lead",
+                        is_late ? "the program has not called dgraft_replica_dispatch"
+                                : "a function of the program has not returned",
                         (unsigned long long)(took_ns / NS_PER_MS));
     }
 
@@ -45,6 +79,7 @@ bool dgraft_applier_watchdog_event(struct applier *applier, struct dgraft_event 
     const struct base *base = applier->base;
     struct apply_watchdog *watchdog = &applier->watchdog;
     const dgraft_time_ns limit_ns = base->options.core.write_stall_ns;
+    note_dispatches(applier);
     if (atomic_exchange_explicit(&watchdog->progressed, false, memory_order_relaxed) || watchdog->since_ns == 0) {
         watchdog->progress_at_ns = base->now_ns;
     }
@@ -53,6 +88,7 @@ bool dgraft_applier_watchdog_event(struct applier *applier, struct dgraft_event 
     }
 
     const dgraft_time_ns took_ns = base->now_ns - watchdog->since_ns;
+    count_waits(applier, dgraft_machine_awaits_dispatch(&base->options.machine) ? took_ns : 0);
     if (limit_ns == 0 || took_ns < limit_ns / 2) {
         return false;
     }
@@ -67,8 +103,17 @@ void dgraft_applier_note_progress(struct applier *applier)
     atomic_store_explicit(&applier->watchdog.progressed, true, memory_order_relaxed);
 }
 
+dgraft_time_ns dgraft_applier_called_at_ns(const struct applier *applier)
+{
+    const bool has_just_begun =
+        dgraft_machine_waited_ns(&applier->base->options.machine) != applier->watchdog.waited_ns;
+    return has_just_begun ? 0 : applier->watchdog.since_ns;
+}
+
 void dgraft_applier_machine_returned(struct applier *applier)
 {
+    note_dispatches(applier);
+    count_waits(applier, 0);
     applier->watchdog.since_ns = 0;
     applier->watchdog.ask_at_ns = 0;
 }

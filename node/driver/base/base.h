@@ -125,7 +125,10 @@ static inline uint64_t dgraft_base_segment_bytes(const struct base *base)
 }
 /* Returns the current time, to measure how long something takes; 0: there is no clock. */
 dgraft_time_ns dgraft_base_clock_ns(const struct base *base);
-/* Counts the time since that reading of the clock as spent in a function of the program. */
+/* The same, but it stands still while a call waits for the program's thread. A smaller batch would wait just as long,
+ * and the program's functions are not to blame. */
+dgraft_time_ns dgraft_base_machine_clock_ns(const struct base *base);
+/* Counts the time since a reading of the second clock as spent in a function of the program. */
 void dgraft_base_time_callback(struct base *base, enum callback_kind kind, dgraft_time_ns began_ns);
 /* Returns the size of the memory chunks that hold records: smaller for a node with a small cache. */
 size_t dgraft_base_chunk_bytes(const struct base *base);

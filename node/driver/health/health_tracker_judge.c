@@ -216,8 +216,18 @@ static void advise_on_majority(const struct health_tracker *health_tracker, stru
     }
 }
 
-static void conclude_stuck(struct dgraft_driver_status *status, dgraft_time_ns for_ns)
+static void conclude_stuck(const struct health_tracker *health_tracker, struct dgraft_driver_status *status,
+                           dgraft_time_ns for_ns)
 {
+    if (dgraft_machine_awaits_dispatch(&health_tracker->base->options.machine)) {
+        conclude(
+            status, DGRAFT_HEALTH_STUCK,
+            "the program has not called dgraft_replica_dispatch for %llu s on this member, and commands wait for it",
+            (unsigned long long)(for_ns / NS_PER_S));
+        advise(status, TROUBLE_NOT_DISPATCHED);
+        return;
+    }
+
     conclude(status, DGRAFT_HEALTH_STUCK,
              "a function of the program has been running for %llu s on this member, and commands wait for it",
              (unsigned long long)(for_ns / NS_PER_S));
@@ -351,7 +361,9 @@ static void conclude_differs(const struct health_tracker *health_tracker, struct
 /* Judges a node that has no fault of its own, and is in contact with a leader. */
 static void judge_progress(const struct health_tracker *health_tracker, struct dgraft_driver_status *status)
 {
-    const dgraft_time_ns called_at_ns = health_tracker->applier->watchdog.since_ns;
+    const dgraft_time_ns called_at_ns = dgraft_applier_called_at_ns(health_tracker->applier);
+    const bool is_stuck = called_at_ns != 0 && status->at_ns - called_at_ns > LAG_NS;
+    const bool is_loop_stuck = is_stuck && dgraft_machine_awaits_dispatch(&health_tracker->base->options.machine);
     const bool caught_up = progress_at(health_tracker, status->at_ns).caught_up;
     if (is_unheard(health_tracker, status) && is_accepted(status)) {
         conclude(status, DGRAFT_HEALTH_UNHEARD,
@@ -359,12 +371,12 @@ static void judge_progress(const struct health_tracker *health_tracker, struct d
                  "status` shows)",
                  status->core.leader);
         advise(status, TROUBLE_CUT_OFF);
-    } else if (awaits_snapshot(health_tracker, &status->core)) {
+    } else if (awaits_snapshot(health_tracker, &status->core) && !is_loop_stuck) {
         conclude(status, DGRAFT_HEALTH_CATCHING_UP, "%s",
                  status->lacks_room ? "this member needs a snapshot, and its disk is too full for it: free some space"
                                     : "this member is receiving or loading a snapshot: wait for it");
-    } else if (called_at_ns != 0 && status->at_ns - called_at_ns > LAG_NS) {
-        conclude_stuck(status, status->at_ns - called_at_ns);
+    } else if (is_stuck) {
+        conclude_stuck(health_tracker, status, status->at_ns - called_at_ns);
     } else if (!caught_up && status->snapshot_wait_ns != 0) {
         conclude_snapshot_wait(status, DGRAFT_HEALTH_CATCHING_UP);
     } else if (!caught_up) {
@@ -473,7 +485,7 @@ void dgraft_health_tracker_status_age(const struct health_tracker *health_tracke
         status->disk_wait_ns += now_ns - status->at_ns;
         conclude_disk(status);
     } else if (status->healthy) {
-        conclude_stuck(status, now_ns - status->at_ns);
+        conclude_stuck(health_tracker, status, now_ns - status->at_ns);
     }
     if (now_ns > status->at_ns + lately_ns(health_tracker)) {
         disclaim_role(status);

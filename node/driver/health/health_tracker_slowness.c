@@ -61,6 +61,15 @@ static bool log_busy_program(struct base *base, const struct health_tracker_slow
         return false;
     }
 
+    if (busiest == CALLBACK_DISPATCH) {
+        dgraft_base_log(
+            base, DGRAFT_LOG_WARNING,
+            "the program of node %u is slow: commands wait for it %llu%% of the time, mostly until it calls "
+            "dgraft_replica_dispatch",
+            base->identity.node, (unsigned long long)percent);
+        return true;
+    }
+
     dgraft_base_log(base, DGRAFT_LOG_WARNING,
                     "the program of node %u is slow: its callbacks take %llu%% of the time, mostly `%s`",
                     base->identity.node, (unsigned long long)percent, dgraft_callback_name(busiest));

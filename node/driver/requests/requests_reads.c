@@ -204,7 +204,7 @@ void dgraft_reads_answer(struct requests *requests, dgraft_index applied)
 
     const dgraft_node_id leader = base->leads ? base->identity.node : leader_of(requests);
     const bool calls_program = base->calls.upper_layer.collect == NULL && reads->indexed.first->index <= applied;
-    const dgraft_time_ns began_ns = calls_program ? dgraft_base_clock_ns(base) : 0;
+    const dgraft_time_ns began_ns = calls_program ? dgraft_base_machine_clock_ns(base) : 0;
     while (reads->indexed.first != NULL && reads->indexed.first->index <= applied) {
         dgraft_base_call_ready(requests->base, pop_read(&reads->indexed), DGRAFT_OK, leader);
     }

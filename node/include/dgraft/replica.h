@@ -79,6 +79,7 @@ enum dgraft_replica_admin {
  *     cluster     members, id, key_file, listen, carrier, first_start_ms
  *     production  save, load, save_after_mib, log, program, digest
  *     callers     accept, query
+ *     event loop  own_loop
  *     leadership  election_timeout_ms, leader_changed, leaders, no_early_election
  *     upkeep      directory_lost, admin, flight_path, version, keep_log_seconds, cancel_start
  *     database    commit, bookmark, roll_back, is_empty, clear, freeze, load_from
@@ -205,6 +206,9 @@ struct dgraft_replica_options {
     /* The transport between members, for a network that drops UDP: &dgraft_over_bus or &dgraft_over_survey. All members
      * need the same one. It is ignored without `members`, and in tests of your program. NULL: UDP. */
     const struct dgraft_replica_carrier *carrier;
+
+    /* Your functions run on your own thread, in your event loop: see dgraft_replica_dispatch. */
+    bool own_loop;
 };
 
 /* The transports of the library nng, over TCP. The bus listens 1,000 above a member's port, which stays that of its

@@ -3,6 +3,7 @@
 #ifndef REPLICA_STATE_H
 #define REPLICA_STATE_H
 
+#include "dispatcher.h"
 #include "machine_stream.h"
 #include "node_system.h"
 #include "replica_bookmark.h"
@@ -96,6 +97,7 @@ struct dgraft_replica {
     char *lost_why;             /* protected by the lock; NULL: not reported since the start */
     struct replica_marker marker;
     struct replica_batch batch;
+    struct dispatcher dispatcher;
     bool save_later;              /* the last save was deferred, */
     uint64_t progress;            /* with this progress */
     _Atomic uint64_t state_bytes; /* see dgraft_replica_note_size; 0: unknown */
@@ -147,6 +149,10 @@ static inline const struct node_system *dgraft_replica_simulation(const struct d
 void dgraft_replica_condition(pthread_cond_t *condition);
 void dgraft_replica_wait(const struct dgraft_replica *replica, pthread_cond_t *condition, pthread_mutex_t *lock,
                          dgraft_time_ns until_ns);
+
+/* For a call that waits in short steps. On the program's thread of `own_loop`, it waits a millisecond at most for work,
+ * and runs it. Elsewhere it returns at once. */
+void dgraft_replica_serve_briefly(const struct dgraft_replica *replica);
 
 /* Lets virtual time pass after a call was refused at once, or a loop that repeats it would never end. */
 void dgraft_replica_note_refusal(const struct dgraft_replica *replica);

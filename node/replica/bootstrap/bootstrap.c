@@ -72,6 +72,10 @@ static bool is_cancelled(const struct dgraft_replica *replica, struct dgraft_why
 /* Returns false if the start is cancelled or the time is up. Otherwise logs the reason for waiting if it has changed. */
 static bool may_wait(const struct dgraft_replica *replica, struct deadline *deadline, struct dgraft_why *why)
 {
+    if (replica->node != NULL) { /* a member that joins applies commands already */
+        dgraft_replica_serve_briefly(replica);
+    }
+
     const dgraft_time_ns now_ns = read_clock(replica);
     if (is_cancelled(replica, why) || now_ns >= deadline->at_ns) {
         return false;

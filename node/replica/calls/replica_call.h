@@ -120,6 +120,7 @@ struct call_pool {
     _Atomic(struct call *) incoming; /* newest first */
     atomic_bool withdrawn;           /* some call was withdrawn since the driver last looked */
     atomic_uint takes;               /* how often the node has taken them */
+    struct dispatcher *dispatcher;   /* the replica's: a caller on the program's own thread sleeps there */
     _Atomic uint32_t wakes;          /* the futex: it changes before callers are woken */
 
     /* For the node's threads, one at a time. */

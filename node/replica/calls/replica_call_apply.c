@@ -123,9 +123,8 @@ static void forget_results(struct call_pool *pool, const struct dgraft_applied *
     }
 }
 
-void dgraft_calls_apply(void *context, const struct dgraft_applied *entries, size_t count)
+static void apply_entries(struct dgraft_replica *replica, const struct dgraft_applied *entries, size_t count)
 {
-    struct dgraft_replica *replica = context;
     struct dgraft_remembered unheard = {.size = 0};
     struct applying now = {.pool = replica->pool};
 
@@ -176,19 +175,43 @@ void dgraft_calls_roll_back(struct dgraft_replica *replica)
     }
 }
 
+struct batch_call {
+    struct dgraft_replica *replica;
+    const struct dgraft_applied *entries;
+    size_t count;
+    const struct dgraft_bookmark *bookmark; /* NULL: the program has no `commit` */
+};
+
+static void apply_batch(void *argument)
+{
+    const struct batch_call *batch = argument;
+    struct dgraft_replica *replica = batch->replica;
+    if (batch->bookmark == NULL) {
+        apply_entries(replica, batch->entries, batch->count);
+        return;
+    }
+
+    replica->batch.open = replica->batch.open || !has_failed(replica);
+    apply_entries(replica, batch->entries, batch->count);
+    if (!has_failed(replica)) {
+        commit_batch(replica, batch->bookmark);
+    }
+    if (has_failed(replica)) {
+        dgraft_calls_roll_back(replica);
+        forget_results(replica->pool, batch->entries, batch->count);
+    }
+}
+
 void dgraft_calls_apply_durably(void *context, const struct dgraft_applied *entries, size_t count,
                                 const struct dgraft_bookmark *bookmark)
 {
     struct dgraft_replica *replica = context;
-    replica->batch.open = replica->batch.open || !has_failed(replica);
-    dgraft_calls_apply(replica, entries, count);
-    if (!has_failed(replica)) {
-        commit_batch(replica, bookmark);
-    }
-    if (has_failed(replica)) {
-        dgraft_calls_roll_back(replica);
-        forget_results(replica->pool, entries, count);
-    }
+    dgraft_dispatcher_call(&replica->dispatcher, apply_batch, &(struct batch_call){replica, entries, count, bookmark});
+}
+
+void dgraft_calls_apply(void *context, const struct dgraft_applied *entries, size_t count)
+{
+    dgraft_calls_apply_durably(context, entries, count, NULL);
 }
 
 void dgraft_replica_reply(const void *bytes, size_t size)

@@ -17,6 +17,7 @@ bool dgraft_calls_open(struct dgraft_replica *replica)
         return false;
     }
     replica->callers = &replica->pool->callers;
+    replica->pool->dispatcher = &replica->dispatcher;
     for (int slot = 0; slot < SLOT_KINDS; slot++) {
         dgraft_replica_condition(&replica->pool->room[slot]);
     }

@@ -37,6 +37,13 @@ enum dgraft_replica_end dgraft_calls_explain_timeout(struct dgraft_replica *repl
         return dgraft_calls_explain(result, end, "%s in time: %.300s%s", what, status.why, rest);
     }
 
+    if (atomic_load(&replica->dispatcher.waits.is_waiting)) {
+        return dgraft_calls_explain(
+            result, end,
+            "%s in time, while work was waiting for dgraft_replica_dispatch: call that sooner, or give it more time%s",
+            what, rest);
+    }
+
     return dgraft_calls_explain(result, end,
                                 "%s in time, although member %u leads: give it more time, or look at its load%s", what,
                                 status.leader, rest);
@@ -106,8 +113,9 @@ static enum dgraft_replica_end report_read(const struct call *call, enum command
         !atomic_load(&call->replica->closing)) {
         return dgraft_calls_explain(
             result, DGRAFT_REPLICA_NOT_DONE,
-            "not done in time, because this member was busy, as with slow callbacks: make those "
-            "quicker, start fewer reads, or give it more time");
+            "not done in time, because this member was busy, as with slow callbacks%s: make those "
+            "quicker, start fewer reads, or give it more time",
+            call->replica->dispatcher.is_on ? " or late calls of dgraft_replica_dispatch" : "");
     }
     if (state != COMMAND_ENDED) {
         return dgraft_calls_explain_timeout(call->replica, DGRAFT_REPLICA_NOT_DONE, result);

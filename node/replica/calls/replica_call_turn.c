@@ -349,13 +349,19 @@ static void deliver_results(void *context)
     dgraft_replica_return(replica);
 }
 
+static void dispatch_results(void *context)
+{
+    struct dgraft_replica *replica = context;
+    dgraft_dispatcher_call(&replica->dispatcher, deliver_results, replica);
+}
+
 struct driver_upper_layer dgraft_calls_attach(struct dgraft_replica *replica, struct metrics *metrics,
                                               const struct call_hooks *hooks)
 {
     replica->pool->hooks = hooks;
     replica->pool->metrics = metrics;
     return (struct driver_upper_layer){.collect = collect_calls,
-                                       .deliver = deliver_results,
+                                       .deliver = dispatch_results,
                                        .due_in_ns = due_in_ns,
                                        .answered = hooks->answered,
                                        .context = replica};

@@ -18,6 +18,7 @@ static void wake_callers(struct call_pool *pool, uint32_t bits)
 {
     atomic_fetch_add(&pool->wakes, 1);
     (void)syscall(SYS_futex, &pool->wakes, FUTEX_WAKE_BITSET_PRIVATE, INT_MAX, NULL, NULL, bits);
+    dgraft_dispatcher_wake(pool->dispatcher);
 }
 
 void dgraft_calls_note_ended(struct call *call)
@@ -53,6 +54,16 @@ static void sleep_for_call(const struct call *call, uint32_t wakes, dgraft_time_
         simulation->await_turn(simulation->context, until_ns);
         return;
     }
+
+    struct dispatcher *dispatcher = &call->replica->dispatcher;
+    if (dgraft_dispatcher_is_here(dispatcher)) {
+        const uint32_t dispatcher_wakes = dgraft_dispatcher_wakes(dispatcher); /* it is woken after the futex */
+        if (atomic_load(&call->replica->pool->wakes) == wakes) {
+            dgraft_dispatcher_serve(dispatcher, dispatcher_wakes, until_ns);
+        }
+        return;
+    }
+
     const struct timespec until = timespec_of_ns(until_ns);
     (void)syscall(SYS_futex, &call->replica->pool->wakes, FUTEX_WAIT_BITSET_PRIVATE, wakes, &until, NULL, call->bit);
 }

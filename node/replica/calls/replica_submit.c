@@ -72,7 +72,8 @@ static void fill_call(struct call *call, const struct call_arguments *arguments)
     command->head.session = earlier != NULL ? earlier->session : 0;
     command->head.sequence = earlier != NULL ? earlier->sequence : 0;
     command->token = earlier != NULL ? earlier->token : 0;
-    command->thread = dgraft_replica_entered_any() ? THREAD_OF_CALLBACKS : (uintptr_t)pthread_self();
+    const bool runs_callbacks = dgraft_replica_entered_any() || dgraft_dispatcher_is_here(&call->replica->dispatcher);
+    command->thread = runs_callbacks ? THREAD_OF_CALLBACKS : (uintptr_t)pthread_self();
     call->kind = arguments->kind;
     call->look = arguments->look;
     call->argument = arguments->options->argument;

@@ -16,7 +16,8 @@
 #define SLOW_NONE    (-1.0) /* nothing happened that could be measured */
 #define SLOW_UNKNOWN (-2.0) /* the member has not answered, has restarted, or is too old to measure that */
 
-enum slow_callback { SLOW_APPLY, SLOW_ACCEPT, SLOW_QUERY, SLOW_LOOK, SLOW_SAVE, SLOW_CALLBACKS };
+/* SLOW_DISPATCH is the wait for a program's own loop. Few programs have one, so it gets no column. */
+enum slow_callback { SLOW_APPLY, SLOW_ACCEPT, SLOW_QUERY, SLOW_LOOK, SLOW_SAVE, SLOW_DISPATCH, SLOW_CALLBACKS };
 
 struct slow_member {
     dgraft_node_id id;

@@ -24,7 +24,7 @@ struct series {
 
 const char *slow_callback_name(enum slow_callback callback)
 {
-    static const char *const names[SLOW_CALLBACKS] = {"apply", "accept", "query", "look", "save"};
+    static const char *const names[SLOW_CALLBACKS] = {"apply", "accept", "query", "look", "save", "dispatch"};
     return names[callback];
 }
 

@@ -97,7 +97,9 @@ static bool delays_calls(const struct slow_figures *figures, const struct follow
 static struct slow_verdict blame_callbacks(const struct slow_member *member)
 {
     struct slow_verdict verdict = {.stage = SLOW_STAGE_CALLBACK, .member = member->id, .callback = SLOW_CALLBACKS};
-    for (enum slow_callback callback = 0; callback < SLOW_CALLBACKS && !member->is_stuck; callback++) {
+    /* A callback counts only when it returns, but the wait for a loop counts while it lasts. */
+    const bool is_unknown = member->is_stuck && member->shares[SLOW_DISPATCH] < BUSY_SHARE;
+    for (enum slow_callback callback = 0; callback < SLOW_CALLBACKS && !is_unknown; callback++) {
         if (member->shares[callback] > verdict.share) {
             verdict.callback = callback;
             verdict.share = member->shares[callback];

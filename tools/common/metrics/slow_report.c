@@ -47,6 +47,12 @@ static void add_callback(struct line *line, const struct slow_verdict *verdict)
         return;
     }
 
+    if (verdict->callback == SLOW_DISPATCH) {
+        line_add(line, "the event loop on node %u, whose call of dgraft_replica_dispatch is awaited %s of the time",
+                 verdict->member, format_share(verdict->share).text);
+        return;
+    }
+
     line_add(line, "`%s` on node %u, ", slow_callback_name(verdict->callback), verdict->member);
     if (verdict->time_s > 0) {
         line_add(line, "%s a %s", format_time(verdict->time_s).text,
@@ -174,7 +180,7 @@ void slow_print(const struct slow_figures *figures, FILE *stream)
     for (const struct slow_member *member = figures->members; member < figures->members + figures->count; member++) {
         (void)fprintf(stream, "%4u  %-8s %9s %9s", member->id, role_of(figures, member),
                       format_time(member->sync_s).text, format_time(member->round_trip_s).text);
-        for (enum slow_callback callback = 0; callback < SLOW_CALLBACKS; callback++) {
+        for (enum slow_callback callback = 0; callback < SLOW_DISPATCH; callback++) {
             (void)fprintf(stream, " %6s", format_share(member->shares[callback]).text);
         }
         (void)fprintf(stream, " %7s\n", format_figure(member->queue, 0, "").text);
