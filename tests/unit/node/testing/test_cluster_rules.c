@@ -315,6 +315,17 @@ Test(cluster_rules, a_disk_takes_any_number_of_segments)
     cr_assert_eq(counted, 1100);
 }
 
+Test(cluster_rules, a_program_with_its_own_loop_needs_none)
+{
+    program.own_loop = true;
+    const unsigned leader = open_cluster(3);
+    cr_assert_eq(dgraft_replica_descriptor(dgraft_test_replica(test, leader)), -1);
+    dgraft_replica_dispatch(dgraft_test_replica(test, leader));
+    cr_assert_eq(submit_at(leader % 3 + 1), DGRAFT_REPLICA_DONE);
+    dgraft_test_shake(test, 5000);
+    settle_and_close();
+}
+
 Test(cluster_rules, a_shared_state_is_refused)
 {
     program.state = &counted;

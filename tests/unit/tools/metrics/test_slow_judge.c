@@ -110,6 +110,16 @@ Test(slowest, is_a_callback_that_is_rare_and_long_or_has_not_returned)
     cr_assert_eq(expect(SLOW_STAGE_CALLBACK, 1).callback, SLOW_CALLBACKS);
 }
 
+Test(slowest, is_a_loop_that_does_not_dispatch)
+{
+    node[0].is_stuck = true;
+    node[0].shares[SLOW_DISPATCH] = 0.1;
+    cr_assert_eq(expect(SLOW_STAGE_CALLBACK, 1).callback, SLOW_CALLBACKS, "it is stuck in a callback");
+    node[0].shares[SLOW_DISPATCH] = 1;
+    cr_assert_eq(expect(SLOW_STAGE_CALLBACK, 1).callback, SLOW_DISPATCH);
+    cr_assert_not_null(strstr(text, "dgraft_replica_dispatch"), "%s", text);
+}
+
 Test(slowest, is_loss_if_nothing_else_explains_the_commits)
 {
     set_latency(0.08, 0.08);
