@@ -101,6 +101,6 @@ target_include_directories(dgraft_node_objects PRIVATE ${DGRAFT_RECORD_FOLDERS})
 dgraft_optimize(node)
 dgraft_export(node include/dgraft/replica.h replica/replica.c replica/replica_report.c replica/replica_save.c replica/replica_status.c
               replica/calls/replica_call_apply.c replica/calls/replica_call_result.c replica/abi/replica_plain.c
-              replica/abi/replica_sized.c)
+              replica/abi/replica_sized.c replica/replica_dispatch.c)
 dgraft_export(node include/dgraft/kv.h client/kv/kv_calls.c)
 dgraft_export(node include/dgraft/caller.h client/caller/caller_calls.c)
