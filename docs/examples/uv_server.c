@@ -1,5 +1,6 @@
-/* A replicated sum that serves TCP clients from one libuv loop, which never waits for the cluster. Start three servers,
- * each with its member number and a port for clients, and talk to any of them, for example with `nc 127.0.0.1 8002`:
+/* A replicated sum that serves TCP clients from one libuv loop, which never waits for the cluster. With the option
+ * `own_loop`, every function here runs on the main thread, so nothing needs a lock. Start three servers, each with its
+ * member number and a port for clients, and talk to any of them, for example with `nc 127.0.0.1 8002`:
  *
  *     ./uv_server 1 8001        ./uv_server 2 8002        ./uv_server 3 8003
  *
@@ -17,7 +18,7 @@
  *
  * A client has one request in flight, and the server does not read from it until the answer is written. So a fast
  * client cannot fill the server's memory, and a client that hangs up is never freed while the replica has a pointer to
- * it. */
+ * it. SIGTERM or SIGINT stops the server, which first answers the requests in flight. */
 #include <dgraft/replica.h>
 
 #include <inttypes.h>
@@ -37,20 +38,10 @@ struct client {
     char answer[DGRAFT_REPLICA_WHY_BYTES + 32];
     char command[DIGITS_MAX + 1]; /* the digits to add; empty for a read */
     unsigned retries;
-
-    /* While a call is in flight, these fields belong to the replica's thread. */
-    uint64_t sum;
-    enum dgraft_replica_end end;
-    struct dgraft_replica_result result;
-    struct client *next_ended;
+    uint64_t sum; /* for the answer */
 };
 
 static struct dgraft_replica *replica;
-static uv_async_t wakeup;
-static uv_mutex_t ended_lock;
-static struct client *ended; /* clients whose calls have ended */
-
-/* ---- These functions run on the replica's threads. ---- */
 
 static size_t apply(void *state, const void *command, size_t size, void *result)
 {
@@ -62,26 +53,21 @@ static size_t apply(void *state, const void *command, size_t size, void *result)
     return sizeof *sum;
 }
 
-static void look(void *state, void *argument)
+static bool save(void *state, struct dgraft_replica_writer *writer)
 {
-    struct client *client = argument;
-    client->sum = *(const uint64_t *)state;
+    dgraft_replica_write(writer, state, sizeof(uint64_t));
+    return true;
 }
 
-/* Passes the end of a call to the loop. uv_async_send is the only function of a loop that other threads may call. */
-static void done(void *argument, enum dgraft_replica_end end, const struct dgraft_replica_result *result)
+static bool load(void *state, const void *bytes, size_t size)
 {
-    struct client *client = argument;
-    client->end = end;
-    client->result = *result;
-    if (end == DGRAFT_REPLICA_DONE && client->command[0] != 0) {
-        memcpy(&client->sum, result->bytes, sizeof client->sum);
-    }
-    uv_mutex_lock(&ended_lock);
-    client->next_ended = ended;
-    ended = client;
-    uv_mutex_unlock(&ended_lock);
-    (void)uv_async_send(&wakeup);
+    memcpy(state, bytes, size == sizeof(uint64_t) ? size : 0);
+    return size == sizeof(uint64_t);
+}
+
+static void look(void *state, void *argument)
+{
+    ((struct client *)argument)->sum = *(const uint64_t *)state;
 }
 
 static void print_log(void *state, const char *line)
@@ -90,9 +76,8 @@ static void print_log(void *state, const char *line)
     (void)fprintf(stderr, "%s\n", line);
 }
 
-/* ---- These functions run in the loop. ---- */
-
 static void serve(struct client *client);
+static void start_call(struct client *client, const struct dgraft_replica_result *retry);
 
 static void free_client(uv_handle_t *handle)
 {
@@ -122,6 +107,21 @@ static void answer(struct client *client, const char *word, const char *text)
     }
 }
 
+static void done(void *argument, enum dgraft_replica_end end, const struct dgraft_replica_result *result)
+{
+    struct client *client = argument;
+    char sum[24];
+    if (end == DGRAFT_REPLICA_DONE) {
+        memcpy(&client->sum, result->bytes, result->size); /* a read has no bytes: `look` has set the sum */
+        (void)snprintf(sum, sizeof sum, "%" PRIu64, client->sum);
+        answer(client, "ok", sum);
+    } else if (end == DGRAFT_REPLICA_UNKNOWN && client->retries++ < RETRIES_MAX) {
+        start_call(client, result); /* as a new command, it could be added twice */
+    } else {
+        answer(client, end == DGRAFT_REPLICA_NOT_DONE ? "error:" : "unknown:", result->why);
+    }
+}
+
 /* Starts the client's request. `retry` is the result of an earlier try that ended as UNKNOWN, or NULL. */
 static void start_call(struct client *client, const struct dgraft_replica_result *retry)
 {
@@ -135,34 +135,6 @@ static void start_call(struct client *client, const struct dgraft_replica_result
         const char *word = start == DGRAFT_REPLICA_BUSY ? "busy:" : "error:";
         /* If a retry is refused, the first try may still take effect. */
         answer(client, retry != NULL ? "unknown:" : word, dgraft_replica_start_text(start));
-    }
-}
-
-static void finish_call(struct client *client)
-{
-    char sum[24];
-    if (client->end == DGRAFT_REPLICA_DONE) {
-        (void)snprintf(sum, sizeof sum, "%" PRIu64, client->sum);
-        answer(client, "ok", sum);
-    } else if (client->end == DGRAFT_REPLICA_UNKNOWN && client->retries++ < RETRIES_MAX) {
-        start_call(client, &client->result); /* as a new command, it could be added twice */
-    } else {
-        answer(client, client->end == DGRAFT_REPLICA_NOT_DONE ? "error:" : "unknown:", client->result.why);
-    }
-}
-
-/* libuv merges wakeups, so this takes all calls that have ended. */
-static void on_wakeup(uv_async_t *handle)
-{
-    (void)handle;
-    uv_mutex_lock(&ended_lock);
-    struct client *next = ended;
-    ended = NULL;
-    uv_mutex_unlock(&ended_lock);
-    while (next != NULL) {
-        struct client *client = next;
-        next = client->next_ended;
-        finish_call(client);
     }
 }
 
@@ -220,19 +192,22 @@ static void serve(struct client *client)
     }
 }
 
-static void on_connection(uv_stream_t *listener, int status)
+/* Exits after an error of libuv. Even without dgraft_replica_close, all that was done is on the disks. */
+static void check(int error, const char *what)
 {
-    if (status < 0) {
-        (void)fprintf(stderr, "cannot accept a client: %s\n", uv_strerror(status));
-        return;
-    }
-    struct client *client = calloc(1, sizeof *client);
-    if (client == NULL || uv_tcp_init(listener->loop, &client->socket) < 0) {
-        (void)fprintf(stderr, "out of memory\n");
+    if (error < 0) {
+        (void)fprintf(stderr, "cannot %s: %s\n", what, uv_strerror(error));
         exit(1);
     }
+}
+
+static void on_connection(uv_stream_t *listener, int status)
+{
+    struct client *client = calloc(1, sizeof *client);
+    check(client == NULL ? UV_ENOMEM : uv_tcp_init(listener->loop, &client->socket), "serve a client");
     client->socket.data = client;
-    if (uv_accept(listener, (uv_stream_t *)&client->socket) < 0) {
+    if (status < 0 || (status = uv_accept(listener, (uv_stream_t *)&client->socket)) < 0) {
+        (void)fprintf(stderr, "cannot accept a client: %s\n", uv_strerror(status));
         disconnect(client);
     } else {
         (void)uv_tcp_nodelay(&client->socket, 1);
@@ -240,22 +215,26 @@ static void on_connection(uv_stream_t *listener, int status)
     }
 }
 
-/* Returns 0, or an error of libuv. */
-static int listen_at(uv_tcp_t *listener, int port)
+static void on_replica(uv_poll_t *watcher, int status, int events)
 {
-    struct sockaddr_in address;
-    int error = uv_ip4_addr("127.0.0.1", port, &address);
-    error = error < 0 ? error : uv_mutex_init(&ended_lock);
-    error = error < 0 ? error : uv_async_init(uv_default_loop(), &wakeup, on_wakeup);
-    error = error < 0 ? error : uv_tcp_init(uv_default_loop(), listener);
-    error = error < 0 ? error : uv_tcp_bind(listener, (const struct sockaddr *)&address, 0);
-    return error < 0 ? error : uv_listen((uv_stream_t *)listener, SOMAXCONN, on_connection);
+    (void)watcher, (void)status, (void)events;
+    dgraft_replica_dispatch(replica);
+}
+
+static void on_signal(uv_signal_t *handle, int number)
+{
+    (void)number;
+    uv_stop(handle->loop);
 }
 
 int main(int argc, char **argv)
 {
     static uint64_t sum;
     static uv_tcp_t listener;
+    static uv_poll_t watcher;
+    static uv_signal_t signals[2];
+    uv_loop_t *loop = uv_default_loop();
+    struct sockaddr_in address;
     char directory[32];
     char why[DGRAFT_REPLICA_WHY_BYTES];
     const long id = argc == 3 ? strtol(argv[1], NULL, 10) : 0;
@@ -264,12 +243,13 @@ int main(int argc, char **argv)
         (void)fprintf(stderr, "usage: uv_server 1|2|3 PORT\n");
         return 2;
     }
+
     (void)signal(SIGPIPE, SIG_IGN); /* a write to a client that has hung up must not end the server */
-    const int error = listen_at(&listener, (int)port);
-    if (error < 0) {
-        (void)fprintf(stderr, "cannot listen at port %ld: %s\n", port, uv_strerror(error));
-        return 1;
-    }
+    check(uv_ip4_addr("127.0.0.1", (int)port, &address), "use the port");
+    check(uv_tcp_init(loop, &listener), "make a socket");
+    check(uv_tcp_bind(&listener, (const struct sockaddr *)&address, 0), "use the port");
+    check(uv_listen((uv_stream_t *)&listener, SOMAXCONN, on_connection), "listen at the port");
+
     (void)snprintf(directory, sizeof directory, "sum-%ld", id);
     const struct dgraft_replica_options options = {
         .directory = directory,
@@ -277,12 +257,27 @@ int main(int argc, char **argv)
         .id = (unsigned)id,
         .state = &sum,
         .apply = apply,
+        .save = save,
+        .load = load,
         .log = print_log,
+        .own_loop = true,
     };
-    replica = dgraft_replica_open(&options, why, sizeof why);
+    replica = dgraft_replica_open(&options, why, sizeof why); /* it blocks, so it comes before the loop */
     if (replica == NULL) {
         (void)fprintf(stderr, "%s\n", why);
         return 1;
     }
-    return uv_run(uv_default_loop(), UV_RUN_DEFAULT); /* until a signal ends it: what was done is on the disks */
+
+    check(uv_poll_init(loop, &watcher, dgraft_replica_descriptor(replica)), "watch the replica");
+    check(uv_poll_start(&watcher, UV_READABLE, on_replica), "watch the replica");
+    for (int i = 0; i < 2; i++) {
+        check(uv_signal_init(loop, &signals[i]), "catch signals");
+        check(uv_signal_start(&signals[i], on_signal, i == 0 ? SIGTERM : SIGINT), "catch signals");
+    }
+    (void)uv_run(loop, UV_RUN_DEFAULT);
+
+    (void)uv_poll_stop(&watcher);
+    (void)dgraft_replica_save(replica, NULL, 0); /* optional: the next start need not apply the log */
+    dgraft_replica_close(replica); /* calls `done` for each call in flight; uv_write sends its answer at once */
+    return 0;
 }

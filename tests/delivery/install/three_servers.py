@@ -4,6 +4,7 @@ import contextlib
 import os
 import resource
 import selectors
+import signal
 import socket
 import struct
 import sys
@@ -119,21 +120,54 @@ def check_clients_are_freed(server):
     until('the sockets of clients that hung up to be closed', lambda: len(os.listdir(f'/proc/{server.pid}/fd')) <= 100)
 
 
+def check_stop(port, server, others):
+    """A server that is stopped answers the calls in flight, also if some of their clients have hung up."""
+    waiting, gone, idle = Client(port), Client(port), Client(port)
+    for client in waiting, gone, idle:
+        client.sum_after(b'get\n')
+    with stopped(others):
+        waiting.send(b'add 0\n')
+        gone.send(b'add 0\n')
+        assert idle.send(b'?\n').answer().startswith('error:')  # so the server has read the earlier requests
+        gone.reset()
+        assert server.stop() == 0
+    answer = waiting.answer()
+    assert answer.startswith(('unknown:', 'error:')), answer
+    assert waiting.answer() == idle.answer() == ''
+
+
+def check_restart(room, start, ports, servers):
+    """The sum survives a stop of all servers, which then load it from their snapshots."""
+    before = Client(ports[0]).sum_after(b'get\n')
+    check_stop(ports[0], servers[0], servers[1:])
+    for server in servers[1:]:
+        server.send_signal(signal.SIGINT)
+        assert server.wait(PATIENCE) == 0
+    for n in 1, 2, 3:
+        assert list(room.directory.glob(f'sum-{n}/snapshot-*')), f'server {n} has made no snapshot'
+    servers[:] = start()
+    assert [Client(port).sum_after(b'get\n') for port in ports] == [before] * 3
+
+
 def main():
     resource.setrlimit(resource.RLIMIT_NOFILE, (2 * CALLS_MAX, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
     program, ports = os.path.realpath(sys.argv[1]), free_ports(3)
     with Room() as room:
-        servers = [room.spawn(n, program, n, port) for n, port in enumerate(ports, 1)]
+        def start():
+            return [room.spawn(n, program, n, port) for n, port in enumerate(ports, 1)]
+
+        servers = start()
         check_requests(ports)
         check_bad_input(ports[2])
         check_retry(ports[1], [servers[0], servers[2]])
         check_crowd(ports[1], [servers[0], servers[2]])
         check_clients_are_freed(servers[1])
+        check_restart(room, start, ports, servers)
         before = Client(ports[0]).sum_after(b'get\n')
         servers[0].kill()
         assert Client(ports[2]).sum_after(b'add 1\n') == before + 1
         assert [server.poll() for server in servers[1:]] == [None, None], 'a server has ended'
-    print('three servers keep one sum, through bad input, a lost majority and clients that hang up')
+    print('three servers keep one sum, through bad input, a lost majority, clients that hang up and a restart')
 
 
 main()
