@@ -7,6 +7,8 @@
  * long as two run. Never replace a lost journal by an empty one: that member would forget its votes and
  * acknowledgements, and a confirmed command could be lost.
  *
+ * This is not about the option `own_loop` of replica.h: for that, see uv_server.c.
+ *
  * The core says what to write, what to send and what to apply. This program has to keep three rules:
  *   - a WRITE is on the disk (fdatasync) before DURABLE is reported. The core holds back every message that depends on it
  *   - actions are carried out in their order

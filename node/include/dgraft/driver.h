@@ -583,7 +583,8 @@ enum dgraft_health {
     DGRAFT_HEALTH_NOT_ACCEPTED = 4,
     /* The node replays or repairs its log, awaits a snapshot, or lags by seconds. */
     DGRAFT_HEALTH_CATCHING_UP = 5,
-    /* A function of the program has been running for seconds, or the node's loop has not run when it was due. */
+    /* A function of the program has been running for seconds, or has waited that long for a replica's `own_loop`; or
+     * the node's loop has not run when it was due. */
     DGRAFT_HEALTH_STUCK = 6,
     /* The node's state may have diverged: it differs from the state that was saved, or it differs from another member's
      * and no majority is known to share it. */

@@ -33,9 +33,10 @@
  *     dgraft_replica_close(replica);
  *
  * Threads: any thread may call any function here at any time, but not after dgraft_replica_close has returned. The
- * replica has threads of its own. They call your functions, one call at a time, so your state needs no lock as long as
- * only these functions use it. Your functions must not call dgraft_replica_submit, _retry, _read or _close: these would
- * wait for themselves, and are refused.
+ * replica has threads of its own. They call your functions, and so does the thread that opens (`load`, `save`, `clear`
+ * and others) or closes it (`apply`, `commit`, `log` and others). With `own_loop`, only your thread does. The functions
+ * run one at a time, so your state needs no lock as long as only these functions use it. Your functions must not call
+ * dgraft_replica_submit, _retry, _read or _close: these would wait for themselves, and are refused.
  *
  * Fields that you leave 0 or NULL have a good default. Every error comes with a sentence that says what to do.
  *
@@ -122,8 +123,8 @@ struct dgraft_replica_options {
      * each startup. Set both or neither.
      *
      * They may run for a long time. This member's commands wait meanwhile, but a leader stays the leader, unless `save`
-     * writes nothing for 10 s. Saved bytes go to the disk while `save` runs. The bytes for `load` are all in memory
-     * during the call. */
+     * writes nothing for 10 s. Saved bytes go to the disk while `save` runs; with `own_loop`, they wait in memory if
+     * the disk is slower. The bytes for `load` are all in memory during the call. */
     bool (*save)(void *state, struct dgraft_replica_writer *writer);
     bool (*load)(void *state, const void *bytes, size_t size);
 
@@ -207,7 +208,7 @@ struct dgraft_replica_options {
      * need the same one. It is ignored without `members`, and in tests of your program. NULL: UDP. */
     const struct dgraft_replica_carrier *carrier;
 
-    /* Your functions run on your own thread, in your event loop: see dgraft_replica_dispatch. */
+    /* Your functions run on your own thread, in your event loop: see replica_async.h. */
     bool own_loop;
 };
 

@@ -7,8 +7,8 @@
  * Signals: handlers must not call these functions. Let the handler set a flag, and close the replica elsewhere; or end
  * the process without closing it: nothing is lost. If a handler has interrupted a call on its own thread, calls from
  * the handler are rejected, and dgraft_replica_close does nothing. The replica's threads block all signals except
- * SIGPROF and those raised by faults. Threads and child processes that your callbacks start inherit this signal mask,
- * so reset it in them.
+ * SIGPROF and those raised by faults. Threads and child processes that your callbacks start there inherit this signal
+ * mask, so reset it in them. With `own_loop`, callbacks run with the mask of your thread.
  *
  * Processes: a replica belongs to the process that opened it. In a child made by fork, calls end as NOT_DONE, or
  * GIVEN_UP for dgraft_replica_retry, the status says why, and dgraft_replica_close does nothing. So a program that
@@ -72,14 +72,14 @@ const char *dgraft_replica_start_text(enum dgraft_replica_start start);
  * `done` is called exactly once: perhaps before this function has returned, and before dgraft_replica_close returns at
  * the latest.
  *
- * `done` runs on one of the replica's threads, never on the thread that made the call, and never at the same time as
- * your other callbacks. It may therefore use the state, but it is delayed while another callback runs. It may call
- * these two functions, but no blocking one. Commands wait while it runs; heartbeats do not. To pass the result to an
- * event loop, queue it and wake the loop, as docs/examples/uv_server.c does.
+ * `done` runs on one of the replica's threads, or with `own_loop` on yours (see below). It never runs inside these two
+ * functions, nor at the same time as your other callbacks. It may therefore use the state, but it is delayed while
+ * another callback runs. It may call these two functions, but no blocking one. Commands wait while it runs; heartbeats
+ * do not. To get the result in an event loop, set `own_loop`, as docs/examples/uv_server.c does.
  *
  * Commands of one thread that end as DONE took effect in the order in which the thread submitted them, even if the
- * leader changed. All calls from your callbacks count as one thread. A retry may take effect in any order. A read
- * includes the commands that had ended before it began.
+ * leader changed. All calls from your callbacks count as one thread; with `own_loop`, your thread and its callbacks
+ * together do. A retry may take effect in any order. A read includes the commands that had ended before it began.
  *
  * A read's timeout counts from this call. If it is up before `look` can run, as behind slow callbacks, the read ends as
  * NOT_DONE without it. That also holds for a local read. */
@@ -103,9 +103,9 @@ enum dgraft_replica_end dgraft_replica_read_with(struct dgraft_replica *replica,
  * In between, the thread may read the state without a lock. The state is whole, with no open transaction, but it may be
  * stale, even older than before while it is rebuilt. Only `apply` may change it.
  *
- * Watch the descriptor for reading, level- or edge-triggered, and call dgraft_replica_dispatch when it is readable. That
- * runs at most one batch of your functions, and waits for nothing. Within your functions it does nothing. Do not read or
- * close the descriptor. Stop watching it before you call dgraft_replica_close, on the same thread.
+ * Watch the descriptor for reading, level- or edge-triggered, and call dgraft_replica_dispatch when it is readable.
+ * That runs at most one batch of your functions, and waits for nothing. Within your functions it does nothing. Do not
+ * read or close the descriptor. Stop watching it before you call dgraft_replica_close, on the same thread.
  *
  * A busy loop delays this member's calls, and their timeouts, but causes no election. When work has waited for 2 s, the
  * status says so; after 10 s, a leader hands over. `log` gets its lines only when you dispatch.
@@ -119,7 +119,8 @@ enum dgraft_replica_end dgraft_replica_read_with(struct dgraft_replica *replica,
  *   - After `load`, `commit` first gets an empty bookmark. The real one follows in a batch without commands.
  *   - If dgraft aborts the process for a broken invariant, it writes the reason to stderr instead of `log`.
  *
- * Without the option, and in a test cluster, the descriptor is -1 and dgraft_replica_dispatch does nothing. */
+ * Without the option, the descriptor is -1 and dgraft_replica_dispatch does nothing. The same holds in a test cluster,
+ * which ignores the option, as do dgraft_replica_check and dgraft_replica_restore. */
 int dgraft_replica_descriptor(struct dgraft_replica *replica);
 void dgraft_replica_dispatch(struct dgraft_replica *replica);
 
@@ -158,16 +159,18 @@ bool dgraft_replica_get_context(struct dgraft_replica_context *context);
  * has dropped the reply, had no memory for it, was closed meanwhile, or received the command's effect in a saved state.
  * Members do not compare replies.
  *
- * `query` gives its answer with this function, too. caller.h has the limits for callers. */
+ * `query` gives its answer with this function, too. caller.h has the limits for callers. Outside `apply` and `query`,
+ * it silently does nothing, so a reply cannot be given later or from another thread. */
 void dgraft_replica_reply(const void *bytes, size_t size);
 
 /* For `query` only: rejects the query, and discards any reply made before or after this call. The caller's call ends as
- * NOT_DONE, and its `why` has the first 400 bytes of this sentence, escaped for printing as caller.h describes. */
+ * NOT_DONE, and its `why` has the first 400 bytes of this sentence, escaped for printing as caller.h describes. Outside
+ * `query`, it silently does nothing. */
 void dgraft_replica_refuse(const char *why);
 
 /* For `query` only: says that there is no answer yet. The caller waits, and `query` runs again after later commands,
  * and about once a second without any, until it answers or the call times out. Any reply of this run is discarded, but
- * dgraft_replica_refuse takes precedence. Nothing goes into the log.
+ * dgraft_replica_refuse takes precedence. Nothing goes into the log. Outside `query`, it silently does nothing.
  *
  * `query` does not run after every single command, so it can miss a state. Wait for a condition that stays true: "the
  * version is not 7", not "the version is 8".

@@ -108,11 +108,12 @@ uint64_t dgraft_replica_bytes_left(const struct dgraft_replica_reader *reader);
  * for damaged. */
 void dgraft_replica_not_stored(struct dgraft_replica *replica, const char *why);
 
-/* Reports that the state is damaged. `why` is shown in the log output and the status. Any thread may call this; in your
- * callbacks, `replica` may be NULL. dgraft discards the result of the `apply` or `look` that calls it, and the results
- * of all commands that still await `commit`. Such a `look` is called again later. `roll_back` ends the open batch. If
- * you have no `roll_back`, roll back before this call, because `load` or `clear` may run on another thread. `log`,
- * `leader_changed` and the `done` of a failed call may still be called while the state is damaged.
+/* Reports that the state is damaged. `why` is shown in the log output and the status. Any thread may call this, and may
+ * then wait for the disk; in your callbacks, `replica` may be NULL. dgraft discards the result of the `apply` or `look`
+ * that calls it, and the results of all commands that still await `commit`. Such a `look` is called again later.
+ * `roll_back` ends the open batch. If you have no `roll_back`, roll back before this call, because `load` or `clear`
+ * may run on another thread, unless you have set `own_loop`. `log`, `leader_changed` and the `done` of a failed call
+ * may still be called while the state is damaged.
  *
  * The member is then unhealthy, hands over the leadership, and makes no snapshots. It still votes and appends commands
  * to its log, but its calls wait. It checks its snapshot and the log after it. If both are intact, it rebuilds the

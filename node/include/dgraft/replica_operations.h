@@ -32,7 +32,9 @@
  * `leader_changed` receives the new leader, or 0 if no leader is known. It may make calls that do not wait. If leaders
  * change quickly, it receives only the newest. When this member is elected, the function receives 0 until this member
  * has applied all earlier commands, although the status already names it as the leader. If this member is elected again
- * in a later term, the function is called again, possibly twice in a row with the same id. NULL: not needed.
+ * in a later term, the function is called again, possibly twice in a row with the same id. The call can be late: it
+ * waits for a long `save` or any other callback, and with `own_loop` for your loop. A deposed leader's job would run on
+ * meanwhile, so let it check the status, which does not wait. NULL: not needed.
  *
  * `leaders` lists the preferred leaders, the best first: "1,2". Give all members the same list. Another voter can still
  * be elected, and leads until a preferred one is healthy and has caught up. If some work must run only on a preferred

@@ -46,9 +46,10 @@ struct dgraft_replica_source {
  * one's state. Do this for every member in `options->members`, from the same source, then open them as usual.
  *
  * It checks the directory and reads the files once before it touches the state. Then it calls `load`, `digest`, `apply`
- * and `save` on this thread, and refuses a state that differs from the saved one. `options->state` must be as before
- * the first command, so a `bookmark` is refused. So is data that `is_empty` reports. Without that function, a saved
- * state replaces any data, with no backup, and a log is refused only if the same restore has already applied it.
+ * and `save` on this thread, with or without `own_loop`, and refuses a state that differs from the saved one.
+ * `options->state` must be as before the first command, so a `bookmark` is refused. So is data that `is_empty` reports.
+ * Without that function, a saved state replaces any data, with no backup, and a log is refused only if the same restore
+ * has already applied it.
  *
  * The state holds the restored one afterwards, or a part of it after a failure. `commit` gives such a part a bookmark
  * of its own: pass it to the next try. That replaces the part with `load`, or with `clear` if you have `is_empty`, or

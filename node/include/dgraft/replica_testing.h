@@ -117,7 +117,7 @@ struct dgraft_replica_check_report {
  * Some limits remain. Data that `save`, `load` or `commit` leaves out is found only if `digest`, a result or a later
  * save shows it; pickles are compared only right after a load. `clear` and `is_empty` are not called, and `load` is not
  * interrupted. Power failures are not checked: after a kill, the files still get all that was written to them. Replies
- * are not compared, because they may differ between members, and `query` is not called.
+ * are not compared, because they may differ between members, and `query` is not called. `own_loop` is ignored.
  *
  * A crash or hang is NOT_CHECKED, with the reason, if it happens only under one of the four conditions above, or if the
  * function may have missed the program's signal handlers or other threads, such as those of Go's runtime.

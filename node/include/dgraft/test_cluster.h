@@ -36,8 +36,8 @@ struct dgraft_test_options {
     unsigned save_every;
 
     /* Fills in your options at each start of a member, with a NEW state. The cluster replaces `directory`, `members`,
-     * `id`, `listen`, `key_file`, `first_start_ms` and `flight_path`. Strings and the bookmark must outlive this
-     * function. */
+     * `id`, `listen`, `key_file`, `first_start_ms` and `flight_path`, and ignores `own_loop`. Strings and the bookmark
+     * must outlive this function. */
     void (*start)(struct dgraft_test *test, unsigned id, struct dgraft_replica_options *options);
     void (*free_state)(void *state); /* after each stop, and after a start that has failed; may be NULL */
     void *context;                   /* for dgraft_test_context */
