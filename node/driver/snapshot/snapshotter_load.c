@@ -131,6 +131,18 @@ static enum dgraft_status load_snapshot(struct snapshotter *snapshotter, const s
     return status;
 }
 
+/* A running node holds the turn lock while it opens its directory again. There it must not wait for the program's own
+ * loop, which may be late, or may wait for that lock. So it leaves the load to a rebuild. */
+static void put_off_load(struct snapshotter *snapshotter, dgraft_index index)
+{
+    struct applier *applier = snapshotter->applier;
+    if (!dgraft_base_is_starting(snapshotter->base) &&
+        dgraft_machine_dispatch(&snapshotter->base->options.machine) != NULL && !applier->state_lost &&
+        index > applier->applied && !dgraft_applier_has_applied(applier, index)) {
+        dgraft_applier_report_loss(applier, "it is older than the snapshot that this member has received");
+    }
+}
+
 enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotter, const struct dgraft_found *found,
                                                   struct dgraft_why *why)
 {
@@ -145,6 +157,8 @@ enum dgraft_status dgraft_snapshotter_load_stored(struct snapshotter *snapshotte
     if (status != DGRAFT_OK) {
         return status;
     }
+
+    put_off_load(snapshotter, found->snapshot.position.index);
     if (snapshotter->applier->state_lost && dgraft_applier_rebuilds(snapshotter->applier)) {
         dgraft_applier_rewind(snapshotter->applier); /* the snapshot may be an older one now */
         dgraft_applier_forget_cluster(snapshotter->applier);
