@@ -93,6 +93,9 @@ bool sim_manner_expects(const struct sim_manner *manner, enum sim_count count)
     if (!manner->told && (count == SIM_COUNT_CALLS_STEADY || count == SIM_COUNT_KV_STEADY)) {
         return false; /* the same */
     }
+    if (!manner->told && count >= SIM_COUNT_STORED_LOOP_STUCK && count <= SIM_COUNT_STORED_LOOP_STALLED) {
+        return false; /* the same */
+    }
     if (count >= SIM_COUNT_EARLY_FORWARD && count <= SIM_COUNT_EARLY_NAT) {
         /* They need two acts. Preferred leaders are so rare that a short campaign may well have none. */
         return !manner->told && count != SIM_COUNT_EARLY_LEADERS;

@@ -210,6 +210,14 @@
     X(STORED_WITHHELD, "notices that a suspect snapshot is withheld")                                                  \
     X(STORED_COMMITS_LOST, "power failures that undid commits")                                                        \
     X(STORED_DAMAGE_RETURNED, "power failures that undid a rebuild")                                                   \
+    X(STORED_LOOP_DISPATCH, "dispatches of a program's own loop")                                                      \
+    X(STORED_LOOP_LATE, "loops that were briefly late")                                                                \
+    X(STORED_LOOP_STUCK, "loops that were late by seconds")                                                            \
+    X(STORED_LOOP_KILLED, "members that were killed while their loop was late")                                        \
+    X(STORED_LOOP_REPLACED, "dispatches that replaced a state")                                                        \
+    X(STORED_LOOP_BATCH_KEPT, "batches that kept their size after a late loop")                                        \
+    X(STORED_LOOP_LED, "trials of a leader whose loop was late")                                                       \
+    X(STORED_LOOP_STALLED, "trials of a leader whose loop outlasted the write-stall time")                             \
     X(STORED_CRASH_WITHIN, "crashes within a call of a replica with a stored state")                                   \
     X(ACT_LIFE, "replicas that were opened as by a program")                                                           \
     X(LIFE_START_CRASHED, "opens that a crash ended")                                                                  \

@@ -378,7 +378,7 @@ static bool survives(struct sim_stored_world *world)
     }
 
     sim_stored_end_faults(world);
-    return sim_stored_recovers(world) &&
+    return sim_stored_recovers(world) && sim_stored_try_loop(world) &&
            (sim_random_chance(world->random, SIM_PERCENT(50)) ? keeps_states(world)
             : world->plan.members == 1                        ? keeps_last_copy(world)
                                                               : commits_with_full_members(world)) &&
@@ -400,6 +400,7 @@ bool sim_stored_run(struct sim_run *run, enum sim_act act, void (*draw)(struct s
     world->run = run;
     world->random = &run->act_random[act];
     world->now_ns = run->trace.now_ns = BEGIN_NS;
+    sim_stored_draw_loops(world);
     draw(&world->plan, world->random);
     sim_trace_line(&run->trace, 0, "stored: begins with %u members; digest %d, roll_back %d, clear %d",
                    world->plan.members, world->plan.has_digest, world->plan.has_roll_back, world->plan.has_clear);

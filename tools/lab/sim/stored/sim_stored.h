@@ -2,7 +2,7 @@
  *
  * It runs after the other acts, on a cluster of its own. Each member is a driver with the replica's own state machine,
  * calls and marks. A slow function of the program lets brief turns run. `freeze` is left out because it needs a thread,
- * and so is the making of a directory, which uses real files.
+ * and so is the making of a directory, which uses real files. A quarter of the seeds have the option `own_loop`.
  *
  *   sim_stored.c          what a seed draws, the trials after the faults, and the rules L-*
  *   sim_stored_trust.c    the trials of the rules I-TRUST and L-SENT
@@ -11,6 +11,7 @@
  *   sim_stored_world.c    events and the network
  *   sim_stored_faults.c   the faults that come from outside
  *   sim_stored_member.c   a member's process and disk
+ *   sim_stored_loop.c     the program's own loop, and the rules I-LOOP and L-LOOP
  *   sim_stored_files.c    renames that fail, snapshots that rot, and the rule I-ASIDE
  *   sim_stored_program.c  the program's functions, and the faults within them
  *   sim_stored_calls.c    commands, retries and reads
@@ -18,6 +19,7 @@
  *
  *   I-ONCE     All states have the same commands in the same order, and each at most once.
  *   I-CALL     A command that is DONE has the result of that one effect. One that is NOT_DONE has no effect.
+ *   I-DONE     A call has exactly one `done`, unless its process ends.
  *   I-KEPT     A command that is DONE is in some member's log or snapshot.
  *   I-READ     A read sees all commands that were DONE before. A local read sees no less than the last one did.
  *   I-LOCAL    A local read is done, with or without room, unless the state is lost or slow callbacks use up its time.
@@ -37,6 +39,11 @@
  *              damaged one overwrites none. A wrong state does not make a snapshot suspect that it has only received.
  *              Every whole file that is set aside can be restored.
  *   I-ROOM     No member says that the majority lacks room, long after all have some again.
+ *   I-LOOP     With `own_loop`, the program's functions run only in an open or a dispatch. A dispatch leaves no batch
+ *              open, and commits a replaced state with an empty bookmark. The status names a loop that is late by two
+ *              seconds. Neither the status nor the metrics blame `apply` for it.
+ *   L-LOOP     A late loop does not shrink the batches. Its member goes on leading until the write-stall time has
+ *              passed, and then hands over.
  *   L-ROOM     Within seconds of having room, every member has all commands, and has made a save that lacked room.
  *   L-NEEDED   A member whose state has no room votes and stores, if the others need it.
  *   L-SENT     A member that is behind gets a snapshot once a trusted voter has room, and so can lead.
@@ -59,7 +66,7 @@
 #define SIM_STORED_SEGMENT_BYTES     UINT64_C(16384)
 
 #define SIM_STORED_SETTLE_NS       (6 * NS_PER_S)
-#define SIM_STORED_WRITE_STALL_NS  (10 * NS_PER_S) /* only in the act "space" */
+#define SIM_STORED_WRITE_STALL_NS  (10 * NS_PER_S) /* only in the act "space", or with `own_loop` */
 #define SIM_STORED_POLL_NS         (50 * NS_PER_MS)
 #define SIM_STORED_REBUILD_MAX_NS  (30 * NS_PER_S) /* the longest pause of replica.h before it rebuilds a state */
 #define SIM_STORED_HANDOVER_MAX_NS (50 * NS_PER_S) /* the longest pause of a leader between attempts to hand over */
@@ -104,6 +111,9 @@ struct sim_stored_process {
     bool usable; /* dgraft_replica_open would have returned */
     uint64_t spare_ns;
     uint32_t restless_turns;
+    bool has_left_turn; /* brief turns may run */
+    bool is_in_loop;    /* it is being opened, or dispatches */
+    uint64_t slow_ns;   /* how long its program's functions have taken in all */
 
     struct sim_stored_state state; /* with the open batch */
     enum sim_stored_batch batch;
@@ -142,6 +152,10 @@ struct sim_stored_member {
     uint64_t slow_work_ns; /* each step of its snapshots takes this much longer */
     bool draft_hangs;      /* its jobs stop once it has begun the file of a snapshot */
 
+    uint64_t late_once_ns;   /* its next dispatch is this late */
+    uint64_t late_always_ns; /* and each one after the faults */
+    uint64_t largest_batch;  /* in commands, since a trial has reset it */
+
     uint64_t withheld_ns; /* when it was last told that a snapshot is withheld; 0: never */
     bool stays_down;
     bool doubted;         /* a start may replace the state, because it was lost or replaced before */
@@ -162,11 +176,12 @@ struct sim_stored_call {
     uint32_t bytes;
     bool retried;
     bool has_ended;
-    bool refused;    /* it has ended as NOT_DONE */
-    bool may_fail;   /* a local read that began while the state was lost */
-    uint32_t losses; /* of the process when it began */
-    uint64_t must;   /* a read: how many commands it must see */
-    uint64_t place;  /* a command: its place in all states, from 1; 0: it was not applied */
+    bool refused;     /* it has ended as NOT_DONE */
+    bool may_fail;    /* a local read that began while the state was lost */
+    uint32_t losses;  /* of the process when it began */
+    uint64_t must;    /* a read: how many commands it must see */
+    uint64_t place;   /* a command: its place in all states, from 1; 0: it was not applied */
+    uint64_t open_in; /* the start of its member that owes it a `done`; 0: none does */
     dgraft_index index;
     dgraft_time_ns deadline_ns;
     struct dgraft_replica_result *unknown; /* for a retry; NULL: none is due */
@@ -201,10 +216,21 @@ struct sim_stored_plan {
     uint64_t state_bytes_max;
 };
 
+/* The option `own_loop`. It has its own random numbers, so that it does not change the seeds without it. */
+struct sim_stored_loops {
+    struct sim_random random;
+    bool are_on;
+    uint32_t brief_delays; /* per million dispatches, as is the next */
+    uint32_t long_delays;
+    const struct sim_stored_member *leader; /* the one on trial; NULL: none */
+    dgraft_term term;                       /* in which it leads */
+};
+
 struct sim_stored_world {
     struct sim_run *run;
     struct sim_random *random;
     struct sim_stored_plan plan;
+    struct sim_stored_loops loops;
     struct sim_queue queue;
     struct sim_network network;
     struct sim_counts counts; /* of its network and disks, which the campaign does not report */
@@ -306,6 +332,18 @@ void sim_stored_step(struct sim_stored_member *member, enum sim_stored_event eve
 bool sim_stored_is_lost(const struct sim_stored_member *member);
 /* Returns how much of the disk the files and the committed state take, and sets its free space by that. */
 uint64_t sim_stored_measure(struct sim_stored_member *member);
+
+/* sim_stored_loop.c */
+void sim_stored_draw_loops(struct sim_stored_world *world);
+/* Call these before and after the driver is opened. The first returns false if there is no descriptor left. */
+bool sim_stored_open_loop(struct sim_stored_member *member);
+void sim_stored_leave_loop(struct sim_stored_member *member);
+/* Checks that the library may call this function of the program now. */
+void sim_stored_check_thread(const struct sim_stored_member *member, const char *function);
+/* Checks that the wait for the loop does not count as time of the program's functions. */
+void sim_stored_check_blame(const struct sim_stored_member *member);
+/* Runs the trials of I-DONE and L-LOOP on a cluster that has recovered. Returns false after a finding. */
+bool sim_stored_try_loop(struct sim_stored_world *world);
 
 /* sim_stored_files.c */
 bool sim_stored_has_lost_mark(const struct sim_stored_member *member);

@@ -63,6 +63,13 @@ static void take_end(void *argument, enum dgraft_replica_end end, const struct d
     sim_trace_event(&member->world->run->trace, member->id, SIM_EVENT_ANSWER, shown, sizeof shown);
     sim_trace_line(&member->world->run->trace, member->id, "stored: ends call %u of kind %d as %d: %s", shown[0],
                    (int)call->kind, (int)end, result->why);
+    sim_stored_check_thread(member, "done");
+    if (call->open_in != member->starts) {
+        sim_stored_fail(member, "I-DONE", "ends call %u twice", shown[0]);
+        return;
+    }
+
+    call->open_in = 0;
     call->has_ended = true;
     if (call->kind == SIM_STORED_COMMAND) {
         end_command(call, end, result);
@@ -110,6 +117,7 @@ static void start_call(struct sim_stored_call *call, uint64_t timeout_ms)
                                                 .local = call->kind == SIM_STORED_LOCAL_READ,
                                                 .retry = earlier};
 
+    call->open_in = member->starts;
     call->unknown = NULL;
     call->retried = earlier != NULL;
     call->may_fail = sim_stored_is_lost(member) || member->status.health == DGRAFT_HEALTH_STATE_LOST;

@@ -226,6 +226,7 @@ static void check_status(struct sim_stored_member *member)
         sim_stored_fail(member, "L-ROOM", "halts: %s", status->poisoned_why.text);
     }
 
+    sim_stored_check_blame(member);
     check_room(member);
     check_kept(member);
     check_suspect_taken(member);

@@ -99,7 +99,8 @@ static void read_status(void *context, struct dgraft_driver_status *status)
 
 static void leave_turn(void *context)
 {
-    (void)context;
+    struct sim_stored_member *member = context;
+    member->process->has_left_turn = true;
 }
 
 /* After a digest, a member takes no other for this many times as long. */
@@ -121,6 +122,7 @@ static void reenter_turn(void *context)
         const uint64_t takes_ns =
             sim_stored_draw_ms(world, 1, sim_random_chance(world->random, SIM_PERCENT(10)) ? 900 : 30);
         (void)sim_stored_wait(world, takes_ns);
+        member->process->slow_ns += takes_ns;
         const uint64_t pause_end_ns = world->now_ns + pause_times * takes_ns;
         world->digests_from_ns = dgraft_max(world->digests_from_ns, pause_end_ns);
         if (world->plan.late_saves != 0 && world->now_ns + PUT_OFF_REST_TIMES * takes_ns > world->saves_from_ns) {
@@ -128,6 +130,7 @@ static void reenter_turn(void *context)
         }
         world->busy = NULL;
     }
+    member->process->has_left_turn = false;
 }
 
 static void take_notice(void *context, const struct dgraft_action_notice *notice)
@@ -196,10 +199,12 @@ static enum dgraft_status open_driver(struct sim_stored_member *member, struct d
     options.core.compact_tail = world->plan.snapshot_every / 4;
     options.core.compact_slow_max = world->plan.snapshot_every;
     options.snapshot_long_tail_bytes = world->plan.snapshot_every % 4 == 0 ? SIM_STORED_SEGMENT_BYTES : 0;
+    if (world->plan.volume_bytes != 0 || world->loops.are_on) {
+        options.core.write_stall_ns = SIM_STORED_WRITE_STALL_NS;
+    }
     if (world->plan.volume_bytes != 0) {
         options.snapshot_log_bytes = 8 * SIM_STORED_SEGMENT_BYTES; /* in the ratios of replica.h */
         options.snapshot_tail_bytes = options.snapshot_long_tail_bytes = 4 * SIM_STORED_SEGMENT_BYTES;
-        options.core.write_stall_ns = SIM_STORED_WRITE_STALL_NS;
         replica->extension.footprint = &process->footprint;
         sim_stored_note_footprint(member);
     }
@@ -223,7 +228,7 @@ static enum dgraft_status open_replica(struct sim_stored_member *member, struct 
                                 .operating = &process->operating};
     replica->program.bookmark = process->state.bookmark;
     dgraft_replica_note_process(replica);
-    if (!dgraft_calls_open(replica) ||
+    if (!dgraft_calls_open(replica) || !sim_stored_open_loop(member) ||
         !dgraft_replica_locate_marker(replica, &member->disk->fs, SIM_STORED_DIRECTORY) ||
         dgraft_memory_open(member->world->hub, (const char[]){(char)('0' + member->id), '\0'}, DATAGRAM_BYTES,
                            INBOX_MAX, &process->transport) != DGRAFT_OK) {
@@ -231,6 +236,7 @@ static enum dgraft_status open_replica(struct sim_stored_member *member, struct 
     }
 
     const enum dgraft_status status = open_driver(member, why);
+    sim_stored_leave_loop(member);
     if (status != DGRAFT_OK) {
         process->driver = NULL;
         return status;
@@ -375,6 +381,7 @@ void sim_stored_crash(struct sim_stored_member *member, enum sim_crash how)
     }
 
     dgraft_calls_close(&process->replica);
+    dgraft_dispatcher_close(&process->replica.dispatcher);
     free(process);
     member->process = NULL;
     if (how == SIM_CRASH_POWER) {

@@ -45,18 +45,23 @@ static bool has_room(struct sim_stored_member *member)
     return needed <= member->map_bytes && (needed <= taken || needed - taken <= member->disk->free_bytes);
 }
 
-static void roll_back(void *state)
+static void undo_batch(struct sim_stored_member *member)
 {
-    struct sim_stored_member *member = state;
     member->process->state = member->versions[member->newest];
     member->process->batch = SIM_STORED_CLOSED;
     crash_perhaps(member);
 }
 
+static void roll_back(void *state)
+{
+    sim_stored_check_thread(state, "roll_back");
+    undo_batch(state);
+}
+
 static void fail_batch(struct sim_stored_member *member)
 {
     if (!member->world->plan.has_roll_back) {
-        roll_back(member);
+        undo_batch(member);
     } else if (member->process->batch != SIM_STORED_CLOSED) {
         member->process->batch = SIM_STORED_FAILED;
     }
@@ -102,6 +107,7 @@ void sim_stored_lose_state(struct sim_stored_member *member)
 static bool is_usable(struct sim_stored_member *member, const char *function)
 {
     const struct sim_stored_state *state = &member->process->state;
+    sim_stored_check_thread(member, function);
     crash_perhaps(member);
     if (sim_stored_is_dead(member)) {
         return false;
@@ -179,6 +185,9 @@ static void commit(void *state, const void *bookmark)
 
     const bool syncs = member->newest + 1 == SIM_STORED_VERSIONS_MAX ||
                        sim_random_chance(member->world->random, member->world->plan.syncs);
+    const uint64_t commands =
+        dgraft_sub_or_zero(process->state.data.count, member->versions[member->newest].data.count);
+    member->largest_batch = dgraft_max(member->largest_batch, commands);
     memcpy(process->state.bookmark, bookmark, DGRAFT_REPLICA_BOOKMARK_BYTES);
     member->newest = syncs ? 0 : member->newest + 1;
     member->versions[member->newest] = process->state;
@@ -271,6 +280,7 @@ static bool replace_state(struct sim_stored_member *member, const struct sim_sto
 {
     struct sim_stored_process *process = member->process;
     const bool has_commands = member->versions[member->newest].data.count > 0;
+    sim_stored_check_thread(member, "load` or `clear");
     process->replacements++;
     member->doubted = true;
     process->ahead_to = 0;
@@ -337,6 +347,7 @@ static bool clear(void *state)
 static bool is_empty(void *state)
 {
     const struct sim_stored_state *now = &((const struct sim_stored_member *)state)->process->state;
+    sim_stored_check_thread(state, "is_empty");
     return now->data.count == 0 && now->damage != SIM_STORED_FOREIGN && now->damage != SIM_STORED_MARKED;
 }
 
