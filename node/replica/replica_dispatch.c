@@ -44,7 +44,8 @@ void dgraft_replica_end_dispatching(struct dgraft_replica *replica)
 
 int dgraft_replica_descriptor(struct dgraft_replica *replica)
 {
-    const bool has_one = replica != NULL && replica->dispatcher.is_on && !atomic_load(&replica->closing);
+    const bool has_one = replica != NULL && replica->dispatcher.is_on && !atomic_load(&replica->closing) &&
+                         !dgraft_replica_in_child(replica);
     return has_one ? replica->dispatcher.descriptor : -1;
 }
 

@@ -269,7 +269,7 @@ struct dgraft_state_machine dgraft_replica_machine(struct dgraft_replica *replic
         .is_past_bookmark = replica->private_options.is_past_bookmark,
         .ahead = {replica->private_options.ahead_to, replica->private_options.keep_ahead,
                   replica->private_options.keeper},
-        .dispatch = replica->dispatcher.is_on ? &replica->dispatcher.waits : NULL,
+        .dispatch = replica->dispatcher.is_on ? &replica->dispatcher.shared : NULL,
         .footprint = replica->private_options.footprint,
         .reserve = replica->private_options.reserve.lend != NULL ? &replica->private_options.reserve : NULL};
     if (program->freeze != NULL) {

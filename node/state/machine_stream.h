@@ -21,13 +21,15 @@ struct dgraft_machine_ahead {
     void *context;
 };
 
+enum dispatch_stage { DISPATCH_IDLE = 0, DISPATCH_OFFERED, DISPATCH_RUNNING };
+
 /* For a machine whose functions run on the program's own thread: each call waits until the program dispatches it. */
 struct dgraft_machine_dispatch {
     /* Runs a function on that thread. The machine's functions then run within it, without waiting again. */
     void (*call)(void *context, void (*run)(void *argument), void *argument);
     void *context;
-    atomic_bool is_waiting;
-    _Atomic dgraft_time_ns waited_ns; /* the sum of the waits that have ended */
+    _Atomic enum dispatch_stage stage; /* of the call under way */
+    _Atomic dgraft_time_ns waited_ns;  /* the sum of the waits that have ended */
 };
 
 /* What the state machine of a replica can do beyond driver.h. Its `apply_durably` also writes answers to remember. Each
@@ -89,7 +91,7 @@ static inline const struct dgraft_machine_dispatch *dgraft_machine_dispatch(cons
 static inline bool dgraft_machine_awaits_dispatch(const struct dgraft_state_machine *machine)
 {
     const struct dgraft_machine_dispatch *dispatch = dgraft_machine_dispatch(machine);
-    return dispatch != NULL && atomic_load(&dispatch->is_waiting);
+    return dispatch != NULL && atomic_load(&dispatch->stage) == DISPATCH_OFFERED;
 }
 
 static inline dgraft_time_ns dgraft_machine_waited_ns(const struct dgraft_state_machine *machine)

@@ -228,6 +228,16 @@ static void conclude_stuck(const struct health_tracker *health_tracker, struct d
         return;
     }
 
+    /* The program's thread has done its part, as when `save` was quicker than the disk. */
+    const struct dgraft_machine_dispatch *dispatch = dgraft_machine_dispatch(&health_tracker->base->options.machine);
+    if (dispatch != NULL && atomic_load(&dispatch->stage) == DISPATCH_IDLE) {
+        conclude(status, DGRAFT_HEALTH_STUCK,
+                 "this member has been busy with its saved state for %llu s, and commands wait for it",
+                 (unsigned long long)(for_ns / NS_PER_S));
+        advise(status, TROUBLE_DISK_HANGS);
+        return;
+    }
+
     conclude(status, DGRAFT_HEALTH_STUCK,
              "a function of the program has been running for %llu s on this member, and commands wait for it",
              (unsigned long long)(for_ns / NS_PER_S));
@@ -382,7 +392,10 @@ static void judge_progress(const struct health_tracker *health_tracker, struct d
     } else if (!caught_up) {
         conclude(status, DGRAFT_HEALTH_CATCHING_UP,
                  "this member has not applied all committed commands: wait if it has only just started or was away; "
-                 "otherwise its program, its disk or its network is too slow for so many");
+                 "otherwise its program%s, its disk or its network is too slow for so many",
+                 dgraft_machine_dispatch(&health_tracker->base->options.machine) != NULL
+                     ? " (or its calls of dgraft_replica_dispatch)"
+                     : "");
     } else if (!is_accepted(status)) {
         conclude(status, DGRAFT_HEALTH_NOT_ACCEPTED,
                  "the other members have not accepted this one yet, or have removed it: if this lasts, see `raftctl "

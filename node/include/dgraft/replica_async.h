@@ -100,23 +100,30 @@ enum dgraft_replica_end dgraft_replica_read_with(struct dgraft_replica *replica,
 
 /* With the option `own_loop`, your functions run on *your thread*: the one that has called dgraft_replica_open or
  * dgraft_replica_dispatch last. They run only inside those two, dgraft_replica_close, and that thread's blocking calls.
- * In between, the thread may read the state without a lock. The state is whole, with no open transaction, but it may be
- * stale, even older than before while it is rebuilt. Only `apply` may change it.
+ * In between, the thread may read the state without a lock. It meets no open transaction or unfinished `load`, but the
+ * state may be stale, even older than before while it is rebuilt. After a `load` that has failed, or
+ * dgraft_replica_state_lost, it stays as you have left it until the rebuild. Only `apply` may change it.
  *
  * Watch the descriptor for reading, level- or edge-triggered, and call dgraft_replica_dispatch when it is readable.
  * That runs at most one batch of your functions, and waits for nothing. Within your functions it does nothing. Do not
  * read or close the descriptor. Stop watching it before you call dgraft_replica_close, on the same thread.
  *
- * A busy loop delays this member's calls, and their timeouts, but causes no election. When work has waited for 2 s, the
+ * A busy loop causes no election. But a call needs several dispatches, so the loop delays this member's calls and their
+ * timeouts, and on the leader those of callers. A follower takes only as many commands as it can apply in about a
+ * second, which slows the whole cluster if the majority needs that follower. When a batch has waited for 2 s, the
  * status says so; after 10 s, a leader hands over. `log` gets its lines only when you dispatch.
  *
  * The exceptions:
  *   - dgraft_replica_open blocks, at a first start for up to `first_start_ms`. Call it before your loop begins, or on
- *     another thread. Blocking calls run the functions of their own replica only.
- *   - With `freeze`, `save` runs on a thread of its own. Without it, the saved bytes wait in memory for the disk.
+ *     another thread; then dispatch once before your first blocking call.
+ *   - A blocking call runs the functions of its own replica only, and none while dgraft_replica_backup copies its file.
+ *     A blocking call of caller.h runs none. Your functions can neither close another replica with this option, nor
+ *     make a blocking call on one that this thread dispatches.
+ *   - With `freeze`, `save` runs on a thread of its own. Without it, the saved bytes wait in memory for the disk, and
+ *     commands wait for them.
  *   - dgraft_replica_take reads the disk, and dgraft_replica_state_lost syncs a file, on your thread. After a crash,
  *     the replay notes its progress in a file there.
- *   - After `load`, `commit` first gets an empty bookmark. The real one follows in a batch without commands.
+ *   - After `load`, `commit` may first get an empty bookmark. The real one follows in a batch without commands.
  *   - If dgraft aborts the process for a broken invariant, it writes the reason to stderr instead of `log`.
  *
  * Without the option, the descriptor is -1 and dgraft_replica_dispatch does nothing. The same holds in a test cluster,

@@ -51,7 +51,7 @@ bool dgraft_dispatcher_open(struct dispatcher *dispatcher, struct dispatcher_hos
     *dispatcher = (struct dispatcher){.is_on = true,
                                       .descriptor = descriptor,
                                       .host = host,
-                                      .waits = {.call = call_for_driver, .context = dispatcher},
+                                      .shared = {.call = call_for_driver, .context = dispatcher},
                                       .thread = own_number(),
                                       .lock = PTHREAD_MUTEX_INITIALIZER,
                                       .changed = PTHREAD_COND_INITIALIZER};
@@ -95,10 +95,20 @@ void dgraft_dispatcher_wake(struct dispatcher *dispatcher)
     }
 }
 
+dgraft_time_ns dgraft_dispatcher_waited_ns(const struct dispatcher *dispatcher)
+{
+    const dgraft_time_ns ended_ns = atomic_load(&dispatcher->shared.waited_ns);
+    if (atomic_load(&dispatcher->shared.stage) != DISPATCH_OFFERED) {
+        return ended_ns;
+    }
+    const dgraft_time_ns offered_ns = atomic_load(&dispatcher->offered_ns);
+    return ended_ns + (read_clock(dispatcher) - offered_ns);
+}
+
 static void set_stage(struct dispatcher *dispatcher, enum dispatch_stage stage)
 {
     (void)pthread_mutex_lock(&dispatcher->lock);
-    atomic_store(&dispatcher->stage, stage);
+    atomic_store(&dispatcher->shared.stage, stage);
     (void)pthread_mutex_unlock(&dispatcher->lock);
     (void)pthread_cond_broadcast(&dispatcher->changed);
 }
@@ -110,11 +120,11 @@ static bool await_stage(struct dispatcher *dispatcher, enum dispatch_stage stage
     const struct timespec until = timespec_of_ns(until_ns);
     int error = 0;
     (void)pthread_mutex_lock(&dispatcher->lock);
-    while (error == 0 && atomic_load(&dispatcher->stage) != stage && atomic_load(&dispatcher->wakes) == wakes) {
+    while (error == 0 && atomic_load(&dispatcher->shared.stage) != stage && atomic_load(&dispatcher->wakes) == wakes) {
         error = pthread_cond_clockwait(&dispatcher->changed, &dispatcher->lock, CLOCK_MONOTONIC, &until);
     }
     (void)pthread_mutex_unlock(&dispatcher->lock);
-    return atomic_load(&dispatcher->stage) == stage;
+    return atomic_load(&dispatcher->shared.stage) == stage;
 }
 
 /* Most work ends sooner than a sleeping thread could be woken. This yields and pauses as poll_briefly does. */
@@ -125,7 +135,7 @@ static void poll_for_end(struct dispatcher *dispatcher, dgraft_time_ns now_ns)
         return;
     }
 
-    while (atomic_load(&dispatcher->stage) != DISPATCH_IDLE && now_ns < until_ns) {
+    while (atomic_load(&dispatcher->shared.stage) != DISPATCH_IDLE && now_ns < until_ns) {
         (void)sched_yield();
         now_ns = read_clock(dispatcher);
     }
@@ -136,12 +146,11 @@ void dgraft_dispatcher_offer(struct dispatcher *dispatcher, void (*run)(void *ar
 {
     const dgraft_time_ns now_ns = read_clock(dispatcher);
     const uint32_t wakes = dgraft_dispatcher_wakes(dispatcher);
-    assert(atomic_load(&dispatcher->stage) == DISPATCH_IDLE);
+    assert(atomic_load(&dispatcher->shared.stage) == DISPATCH_IDLE);
 
     dispatcher->run = run;
     dispatcher->argument = argument;
-    dispatcher->offered_ns = now_ns;
-    atomic_store(&dispatcher->waits.is_waiting, true);
+    atomic_store(&dispatcher->offered_ns, now_ns);
     set_stage(dispatcher, DISPATCH_OFFERED);
     (void)eventfd_write(dispatcher->descriptor, 1);
     if (dispatcher->host.run_loop != NULL) {
@@ -149,10 +158,10 @@ void dgraft_dispatcher_offer(struct dispatcher *dispatcher, void (*run)(void *ar
     }
 
     poll_for_end(dispatcher, now_ns);
-    if (atomic_load(&dispatcher->stage) == DISPATCH_OFFERED) {
+    if (atomic_load(&dispatcher->shared.stage) == DISPATCH_OFFERED) {
         (void)await_stage(dispatcher, DISPATCH_IDLE, wakes, now_ns + LATE_NS);
     }
-    if (atomic_load(&dispatcher->stage) == DISPATCH_OFFERED) {
+    if (atomic_load(&dispatcher->shared.stage) == DISPATCH_OFFERED) {
         dispatcher->host.note_late(dispatcher->host.context);
     }
 }
@@ -161,9 +170,9 @@ bool dgraft_dispatcher_await(struct dispatcher *dispatcher, uint32_t wakes)
 {
     if (dispatcher->host.run_loop != NULL) {
         dispatcher->host.run_loop(dispatcher->host.context);
-        return atomic_load(&dispatcher->stage) == DISPATCH_IDLE;
+        return atomic_load(&dispatcher->shared.stage) == DISPATCH_IDLE;
     }
-    return atomic_load(&dispatcher->stage) == DISPATCH_IDLE ||
+    return atomic_load(&dispatcher->shared.stage) == DISPATCH_IDLE ||
            await_stage(dispatcher, DISPATCH_IDLE, wakes, read_clock(dispatcher) + AWAIT_NS);
 }
 
@@ -183,13 +192,12 @@ static void run_offered(struct dispatcher *dispatcher)
 {
     enum dispatch_stage stage = DISPATCH_OFFERED;
     if (!dgraft_dispatcher_is_here(dispatcher) ||
-        !atomic_compare_exchange_strong(&dispatcher->stage, &stage, DISPATCH_RUNNING)) {
+        !atomic_compare_exchange_strong(&dispatcher->shared.stage, &stage, DISPATCH_RUNNING)) {
         return;
     }
 
-    /* In this order, so that the driver never counts the wait twice. */
-    atomic_store(&dispatcher->waits.is_waiting, false);
-    atomic_fetch_add(&dispatcher->waits.waited_ns, read_clock(dispatcher) - dispatcher->offered_ns);
+    /* After the change of stage, so that nobody counts the wait twice. */
+    atomic_fetch_add(&dispatcher->shared.waited_ns, read_clock(dispatcher) - atomic_load(&dispatcher->offered_ns));
 
     running = dispatcher;
     dispatcher->run(dispatcher->argument);
@@ -215,7 +223,7 @@ void dgraft_dispatcher_serve(struct dispatcher *dispatcher, uint32_t wakes, dgra
 
 void dgraft_dispatcher_remind(struct dispatcher *dispatcher)
 {
-    if (atomic_load(&dispatcher->stage) == DISPATCH_OFFERED) {
+    if (atomic_load(&dispatcher->shared.stage) == DISPATCH_OFFERED) {
         (void)eventfd_write(dispatcher->descriptor, 1);
     }
 }

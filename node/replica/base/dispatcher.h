@@ -23,24 +23,21 @@ struct dispatcher_host {
     void *context;
 };
 
-enum dispatch_stage { DISPATCH_IDLE = 0, DISPATCH_OFFERED, DISPATCH_RUNNING };
-
 struct dispatcher {
     bool is_on;
     int descriptor;
     struct dispatcher_host host;
-    struct dgraft_machine_dispatch waits; /* for the driver */
-    _Atomic uint64_t thread;              /* the number of the program's thread */
-    _Atomic uint64_t closer;              /* and of the one that closes; 0: none */
-    dgraft_time_ns polls_from_ns;         /* the node's thread does not poll before this time */
+    struct dgraft_machine_dispatch shared; /* with the driver */
+    _Atomic uint64_t thread;               /* the number of the program's thread */
+    _Atomic uint64_t closer;               /* and of the one that closes; 0: none */
+    dgraft_time_ns polls_from_ns;          /* the node's thread does not poll before this time */
 
-    pthread_mutex_t lock; /* for changing the rest */
+    pthread_mutex_t lock; /* for `changed`, which tells of a new stage or wake */
     pthread_cond_t changed;
-    _Atomic enum dispatch_stage stage;
     _Atomic uint32_t wakes;
     void (*run)(void *argument);
     void *argument;
-    dgraft_time_ns offered_ns;
+    _Atomic dgraft_time_ns offered_ns;
 };
 
 /* Turns the dispatcher on, with the calling thread as the program's. Returns false and sets errno on failure. */
@@ -63,6 +60,9 @@ static inline uint32_t dgraft_dispatcher_wakes(const struct dispatcher *dispatch
 {
     return atomic_load(&dispatcher->wakes);
 }
+
+/* Returns roughly how long work has waited for the program's thread so far, including the work that waits now. */
+dgraft_time_ns dgraft_dispatcher_waited_ns(const struct dispatcher *dispatcher);
 
 /* For the node's threads. */
 

@@ -89,6 +89,10 @@ struct call {
     uint32_t size;
     unsigned char bytes[DGRAFT_REPLICA_RESULT_BYTES_MAX];
     struct call_reply reply;
+
+    /* With `own_loop`: the time when the call began, and dgraft_dispatcher_waited_ns then. */
+    dgraft_time_ns began_ns;
+    dgraft_time_ns waited_ns;
 };
 
 struct call_list {

@@ -1,4 +1,5 @@
 /* Tells a caller how its call has ended (replica_call.h). */
+#include "min_max.h"
 #include "replica_call.h"
 
 #include <remedies.h>
@@ -37,16 +38,34 @@ enum dgraft_replica_end dgraft_calls_explain_timeout(struct dgraft_replica *repl
         return dgraft_calls_explain(result, end, "%s in time: %.300s%s", what, status.why, rest);
     }
 
-    if (atomic_load(&replica->dispatcher.waits.is_waiting)) {
-        return dgraft_calls_explain(
-            result, end,
-            "%s in time, while work was waiting for dgraft_replica_dispatch: call that sooner, or give it more time%s",
-            what, rest);
-    }
-
     return dgraft_calls_explain(result, end,
                                 "%s in time, although member %u leads: give it more time, or look at its load%s", what,
                                 status.leader, rest);
+}
+
+/* Returns whether the program's own loop has used up most of a call's time. */
+static bool has_waited_for_loop(const struct call *call)
+{
+    const struct dgraft_replica *replica = call->replica;
+    if (!replica->dispatcher.is_on || atomic_load(&replica->closing)) {
+        return false;
+    }
+    const dgraft_time_ns waited_ns =
+        dgraft_sub_or_zero(dgraft_dispatcher_waited_ns(&replica->dispatcher), call->waited_ns);
+    return waited_ns > (dgraft_replica_clock_ns(replica) - call->began_ns) / 2;
+}
+
+static enum dgraft_replica_end explain_call_timeout(const struct call *call, enum dgraft_replica_end end,
+                                                    struct dgraft_replica_result *result)
+{
+    const bool maybe = end == DGRAFT_REPLICA_UNKNOWN;
+    if (!has_waited_for_loop(call)) {
+        return dgraft_calls_explain_timeout(call->replica, end, result);
+    }
+    return dgraft_calls_explain(
+        result, end,
+        "%s in time, because work was waiting for dgraft_replica_dispatch: call that sooner, or give it more time%s",
+        maybe ? "no result" : "not done", maybe ? dgraft_words()->retry : "");
 }
 
 enum dgraft_replica_end dgraft_calls_explain_slow(struct dgraft_replica *replica, enum dgraft_replica_end end,
@@ -93,7 +112,7 @@ static enum dgraft_replica_end report_operation(const struct call *call, enum co
         return dgraft_calls_explain_slow(call->replica, DGRAFT_REPLICA_UNKNOWN, "the state was being saved", result);
     }
 
-    (void)dgraft_calls_explain_timeout(call->replica, DGRAFT_REPLICA_NOT_DONE, result);
+    (void)explain_call_timeout(call, DGRAFT_REPLICA_NOT_DONE, result);
     if (state == COMMAND_UNSENT && !dgraft_pending_find(call->replica, operation, NULL)) {
         return DGRAFT_REPLICA_NOT_DONE;
     }
@@ -110,15 +129,14 @@ static enum dgraft_replica_end report_read(const struct call *call, enum command
                                            struct dgraft_replica_result *result)
 {
     if (state != COMMAND_ENDED && atomic_load_explicit(&call->awaits_look, memory_order_relaxed) &&
-        !atomic_load(&call->replica->closing)) {
+        !atomic_load(&call->replica->closing) && !has_waited_for_loop(call)) {
         return dgraft_calls_explain(
             result, DGRAFT_REPLICA_NOT_DONE,
-            "not done in time, because this member was busy, as with slow callbacks%s: make those "
-            "quicker, start fewer reads, or give it more time",
-            call->replica->dispatcher.is_on ? " or late calls of dgraft_replica_dispatch" : "");
+            "not done in time, because this member was busy, as with slow callbacks: make those "
+            "quicker, start fewer reads, or give it more time");
     }
     if (state != COMMAND_ENDED) {
-        return dgraft_calls_explain_timeout(call->replica, DGRAFT_REPLICA_NOT_DONE, result);
+        return explain_call_timeout(call, DGRAFT_REPLICA_NOT_DONE, result);
     }
     if (call->fate != DGRAFT_PROPOSAL_COMMITTED) {
         return explain_participation(call, DGRAFT_REPLICA_NOT_DONE, result);
@@ -192,7 +210,7 @@ static enum dgraft_replica_end report_command(struct call *call, enum command_st
         result->token = call->command.token;
     }
     if (state != COMMAND_ENDED) {
-        return dgraft_calls_explain_timeout(call->replica, end, result);
+        return explain_call_timeout(call, end, result);
     }
     if (call->participation != PARTICIPATION_ACTIVE) {
         return explain_participation(call, end, result);

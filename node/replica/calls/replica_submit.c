@@ -80,6 +80,10 @@ static void fill_call(struct call *call, const struct call_arguments *arguments)
     call->caught_up = false;
     atomic_store_explicit(&call->awaits_look, false, memory_order_relaxed);
     call->delivered = false;
+    if (call->replica->dispatcher.is_on) {
+        call->began_ns = dgraft_replica_clock_ns(call->replica);
+        call->waited_ns = dgraft_dispatcher_waited_ns(&call->replica->dispatcher);
+    }
 }
 
 static enum dgraft_replica_start start_async(struct dgraft_replica *replica, const struct call_arguments *arguments)

@@ -270,6 +270,12 @@ static void *submit_in_vain(void *argument)
     return NULL;
 }
 
+static void note_late_read(void *argument, enum dgraft_replica_end end, const struct dgraft_replica_result *result)
+{
+    enter(argument, "done")->dones++;
+    CHECK(end == DGRAFT_REPLICA_NOT_DONE && strstr(result->why, "dgraft_replica_dispatch") != NULL, "%s", result->why);
+}
+
 static bool names_the_loop(const struct program *program, struct dgraft_replica_status *status)
 {
     dgraft_replica_get_status(program->replica, status);
@@ -284,13 +290,22 @@ static void a_loop_that_does_not_dispatch_is_named(void)
     (void)open_program(&first);
     must_submit(&first);
     start_command(&first);
+    const struct dgraft_replica_call read = {.done = note_late_read, .argument = &first, .timeout_ms = 10};
+    CHECK(dgraft_replica_read_async(first.replica, NULL, &read) == DGRAFT_REPLICA_STARTED, "read");
 
     AWAIT(names_the_loop(&first, &status));
     CHECK(strchr(status.why, '`') == NULL, "a callback is blamed: %s", status.why);
     CHECK(pthread_create(&other, NULL, submit_in_vain, &first) == 0 && pthread_join(other, NULL) == 0, "a thread");
     CHECK(first.count == 1 && first.dones == 0, "the state has changed outside a call");
 
-    while (first.late_lines == 0 || first.dones == 0) {
+    int exit_status;
+    const pid_t child = fork();
+    if (child == 0) {
+        _exit(dgraft_replica_descriptor(first.replica) == -1 ? 0 : 1);
+    }
+    CHECK(waitpid(child, &exit_status, 0) == child && exit_status == 0, "a child would wait for its parent's work");
+
+    while (first.late_lines == 0 || first.dones < 2) {
         dispatch(&first);
     }
     close_program(&first);

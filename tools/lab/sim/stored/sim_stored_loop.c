@@ -168,7 +168,7 @@ static void run_loop(void *context)
     world->run->counts.of[SIM_COUNT_STORED_LOOP_DISPATCH]++;
     process->is_in_loop = true;
     dgraft_replica_dispatch(&process->replica);
-    if (atomic_load(&process->replica.dispatcher.stage) != DISPATCH_IDLE) {
+    if (atomic_load(&process->replica.dispatcher.shared.stage) != DISPATCH_IDLE) {
         sim_stored_fail(member, "L-LOOP", "does not run its work in a dispatch");
         dgraft_dispatcher_dispatch(&process->replica.dispatcher); /* or the node would wait for ever */
     }
