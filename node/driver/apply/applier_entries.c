@@ -18,8 +18,6 @@
 /* How many records ahead to prefetch. */
 #define APPLY_AHEAD UINT64_C(16)
 
-/* How often a slow state machine is reported in the log. */
-
 /* When to try again after entries could not be read. */
 #define READ_RETRY_NS (200 * NS_PER_MS)
 

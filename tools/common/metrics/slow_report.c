@@ -48,7 +48,7 @@ static void add_callback(struct line *line, const struct slow_verdict *verdict)
     }
 
     if (verdict->callback == SLOW_DISPATCH) {
-        line_add(line, "the event loop on node %u, whose call of dgraft_replica_dispatch is awaited %s of the time",
+        line_add(line, "the event loop on node %u, which is late to call dgraft_replica_dispatch %s of the time",
                  verdict->member, format_share(verdict->share).text);
         return;
     }
