@@ -75,6 +75,62 @@ Test(thrift, a_follower_that_falls_silent_delays_one_command_by_two_commits)
     cr_assert_leq(first_ns, 3 * (cluster.now_ns - begun_ns));
 }
 
+/* Returns how many of so many commands were held back from a follower. */
+static unsigned count_held(unsigned commands)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < commands; i++) {
+        rig_commit(&cluster, 1);
+        count += lag_of(fast) + lag_of(held) > 0 ? 1 : 0;
+    }
+    return count;
+}
+
+static void lose_a_command_to_the_chosen_voter(void)
+{
+    commit_until_held();
+    cluster.cut = dgraft_node_set_of(fast);
+    rig_commit(&cluster, 1);
+    cluster.cut = 0;
+    cr_assert(rig_settled(&cluster, 29)); /* less than a heartbeat interval, so the load stays steady */
+}
+
+Test(thrift, one_lost_command_does_not_end_holding)
+{
+    lose_a_command_to_the_chosen_voter();
+    cr_assert_geq(count_held(30), 10);
+}
+
+Test(thrift, frequent_losses_end_holding_for_a_while)
+{
+    lose_a_command_to_the_chosen_voter();
+    lose_a_command_to_the_chosen_voter();
+    expect_none_held(900);
+    cr_assert_geq(count_held(200), 50);
+}
+
+Test(thrift, stalls_of_all_members_do_not_end_holding)
+{
+    for (unsigned i = 0; i < 5; i++) {
+        commit_until_held();
+        cluster.nodes[fast].busy_until_ns = cluster.now_ns + 10 * RIG_MS;
+        cluster.nodes[held].busy_until_ns = cluster.now_ns + 13 * RIG_MS;
+        rig_commit(&cluster, 1);
+    }
+    cr_assert_geq(count_held(30), 10);
+}
+
+Test(thrift, a_chosen_voter_that_slows_down_is_replaced)
+{
+    unsigned without_it = 0;
+    for (unsigned i = 0; i < 30; i++) {
+        cluster.nodes[fast].busy_until_ns = cluster.now_ns + 4 * RIG_MS; /* too little to be overdue */
+        rig_commit(&cluster, 1);
+        without_it += rig_status(&cluster, fast).core.durable < rig_status(&cluster, leader).core.commit ? 1 : 0;
+    }
+    cr_assert_geq(without_it, 20);
+}
+
 static void note_read(void *context, enum dgraft_status status, dgraft_node_id hint)
 {
     (void)hint;
