@@ -196,6 +196,7 @@ static dgraft_node_id receive_without_loading(void)
     rig_run(&cluster, 1000);
     stored_save(leader);
     stored_save(id % RIG_NODES + 1);
+    rig_run(&cluster, 10000); /* until the last command is marked */
     stored_kill(id);
     stored_damage_last_command(id);
     stored_start(id);

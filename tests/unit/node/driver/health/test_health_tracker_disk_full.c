@@ -331,8 +331,10 @@ Test(full_disks, that_fill_up_again_while_the_node_resumes_are_tried_again)
         cr_assert(rig_status(&cluster, NODE).waits_for_room);
         drain(NODE);
         cluster.cut = dgraft_node_set_of(NODE); /* no writes but those of the way back */
+        cluster.nodes[NODE].stalls = true;      /* not even a mark */
         memory_fs_fail_at(disk, memory_fs_calls(disk) + ++call, ENOSPC, false);
         rig_run(&cluster, 4500);
+        cluster.nodes[NODE].stalls = false;
         const struct memory_fs_call *failed = memory_fs_failed(disk, &met);
         const struct dgraft_driver_status back = rig_status(&cluster, NODE);
         if (back.poisoned && !back.waits_for_room) { /* a file that the store reads, once it is open */
