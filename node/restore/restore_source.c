@@ -212,9 +212,9 @@ bool dgraft_restore_is_complete_to(struct dgraft_fs *fs, const struct dgraft_sto
         if (warnings.text[0] != '\0') {
             (void)dgraft_why_set(why, DGRAFT_STATUS_DAMAGED,
                                  "%.160s does not know the entries after %" PRIu64
-                                 " to be committed: another leader may have replaced them%s",
+                                 " to be committed%s: another leader may have replaced them",
                                  source->path, state->summary.commit,
-                                 now.running ? ". If they are new, try again in ten seconds" : "");
+                                 now.running ? " (it may know that in ten seconds)" : "");
         }
         return warnings.text[0] == '\0';
     }

@@ -22,7 +22,7 @@ status=0
 [ ${#python[@]} -eq 0 ] || flake8 --max-line-length 120 "${python[@]}" || status=1
 package=tools/python/dgraft
 typed() {
-    MYPYPATH=${package%/*} mypy --strict --no-error-summary --cache-dir build/mypy "$1"
+    MYPYPATH=${package%/*}:${1%/*} mypy --strict --no-error-summary --cache-dir build/mypy "$1"
 }
 for file in "${python[@]}"; do
     [[ $file == tests/* || $file == "$package"/* ]] || typed "$file" || status=1

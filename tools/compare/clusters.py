@@ -127,6 +127,11 @@ class Cluster:
             raise Failed(f'{failed} commands have failed')
         return Round(count / seconds, p50_ns / 1e3, p99_ns / 1e3, used / passed)
 
+    def warm_up(self) -> None:
+        """Makes the logs begin several segments. If that fails, so will the next round."""
+        with contextlib.suppress(Failed):
+            self.try_round(Load('', 4096, outstanding=16), 0, 0.7)
+
     def round(self, load: Load, warm: float, seconds: float) -> Round:
         """A command of cowsql/raft sometimes fails under a heavy load. A new cluster then repeats the round."""
         for _ in range(TRIES):
@@ -136,4 +141,5 @@ class Cluster:
                 print(f'a round of {self.name} does not count: {failure}', file=sys.stderr)
                 self.stop()
                 self.start()
+                self.warm_up()
         sys.exit(f'{self.name} has failed {TRIES} times in a row')

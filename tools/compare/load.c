@@ -45,6 +45,7 @@ static struct {
     uint64_t end_ns;
     atomic_uint running; /* commands, and the timer while it is set */
     atomic_uint failed;
+    uint64_t count;
     sem_t ended;
     struct slot slots[LOAD_OUTSTANDING_MAX];
     struct bench_histogram latencies;
@@ -115,7 +116,8 @@ void load_note_answer(unsigned slot, bool is_done)
     const uint64_t now_ns = clock_now_ns(CLOCK_MONOTONIC);
     if (!is_done) {
         load.failed++;
-    } else if (now_ns >= load.begin_ns && now_ns < load.end_ns) {
+    } else if (now_ns >= load.begin_ns) { /* the slowest commands may end after the measured time */
+        load.count += now_ns < load.end_ns ? 1 : 0;
         bench_histogram_add(&load.latencies, now_ns - load.slots[slot].due_ns);
     }
 
@@ -157,13 +159,14 @@ int main(int count, char **arguments)
     while (fread(&load.order, sizeof load.order, 1, stdin) == 1) {
         bench_histogram_clear(&load.latencies);
         load.failed = 0;
+        load.count = 0;
         if (load.order.outstanding > 0) {
             run_order();
         }
 
         const struct outcome outcome = {.leads = engine_leads(),
                                         .failed = load.failed,
-                                        .count = load.latencies.total,
+                                        .count = load.count,
                                         .p50_ns = bench_histogram_percentile(&load.latencies, 50),
                                         .p99_ns = bench_histogram_percentile(&load.latencies, 99)};
         load_require(write(STDOUT_FILENO, &outcome, sizeof outcome) == sizeof outcome, "writing an outcome");

@@ -234,7 +234,6 @@ static bool bench_replicas(const struct bench_arguments *arguments, const struct
                                    .stop = &stop};
     bench.settings.sustained = true;
 
-    /* From one second on, this is the warm-up of cowsql/raft in tools/compare. */
     bench.settings.warm_ns = dgraft_min(bench.settings.measure_ns, NS_PER_S) / 2 * 3;
     const bool done = bench.failover ? bench_failover_measure(&bench, &why) : bench_replica_measure(&bench, &why);
     bench_directory_remove(directory);

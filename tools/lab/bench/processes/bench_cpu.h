@@ -1,5 +1,4 @@
-/* The CPU time of a cluster. tools/compare builds this file into the other engine's program too, so that both sides are
- * measured by the same code. */
+/* The CPU time of a cluster. */
 #ifndef BENCH_CPU_H
 #define BENCH_CPU_H
 
