@@ -92,6 +92,7 @@ class Cluster:
 
     def start(self) -> None:
         port = next(PORTS)
+        self.is_warm = False
         self.members = [Member([self.program, place / f'{port}.{number}', number, port])
                         for number, place in enumerate(self.places, 1)]
 
@@ -128,18 +129,19 @@ class Cluster:
         return Round(count / seconds, p50_ns / 1e3, p99_ns / 1e3, used / passed)
 
     def warm_up(self) -> None:
-        """Makes the logs begin several segments. If that fails, so will the next round."""
-        with contextlib.suppress(Failed):
-            self.try_round(Load('', 4096, outstanding=16), 0, 0.7)
+        """Makes the logs of a new cluster begin several segments."""
+        self.try_round(Load('', 4096, outstanding=16), 0, 0.7)
+        self.is_warm = True
 
     def round(self, load: Load, warm: float, seconds: float) -> Round:
         """A command of cowsql/raft sometimes fails under a heavy load. A new cluster then repeats the round."""
         for _ in range(TRIES):
             try:
+                if not self.is_warm:
+                    self.warm_up()
                 return self.try_round(load, warm, seconds)
             except Failed as failure:
                 print(f'a round of {self.name} does not count: {failure}', file=sys.stderr)
                 self.stop()
                 self.start()
-                self.warm_up()
         sys.exit(f'{self.name} has failed {TRIES} times in a row')
