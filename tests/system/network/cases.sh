@@ -110,7 +110,7 @@ while True:
     done
 }
 
-# Nodes answer from another address than the one that was asked. A large value is stored, and a small one behind it.
+# Nodes send to each other from another address than the listed one. A large value is stored, and a small one behind it.
 case_answers_come_from_another_address() {
     local n list=1=127.0.0.1:7001,2=127.0.0.2:7002,3=127.0.0.3:7003
     export DGRAFT_SERVERS=127.0.0.1:7001,127.0.0.2:7002,127.0.0.3:7003
@@ -119,7 +119,7 @@ case_answers_come_from_another_address() {
         start $n --listen 0.0.0.0:700$n --election-timeout 2000
     done
     patiently raftctl put first 1
-    patiently raftctl transfer 1 # all answers come from 127.0.0.1, which is the address of node 1
+    patiently raftctl transfer 1 # all members send from 127.0.0.1, which is the address of node 1
     head -c 200000 /dev/urandom >value
     raftctl put large @value --timeout 60
     raftctl put second 2 --timeout 60

@@ -230,3 +230,63 @@ case_addresses_are_translated() {
     patiently on 4 raftctl status
     [ "$(cat n?.err | grep -c 'runs twice')" = 0 ]
 }
+
+# answer_behind_firewall LISTEN FAMILY_PREFIX LENGTH: three members are listed under their hosts' second addresses.
+answer_behind_firewall() {
+    local n list='' address open='' close=''
+    [[ $2 != *:* ]] || open='[' close=']'
+    hosts 4
+    for n in 1 2 3 4; do
+        # The listed address is not the default source: for IPv4 the first one is, for IPv6 one that is not deprecated.
+        [ -z "$open" ] || ip -n h$n address add "$2$n/$3" dev eth0 nodad
+        ip -n h$n address add "${2}10$n/$3" dev eth0 ${open:+nodad preferred_lft 0}
+        [ $n = 4 ] || list+=,$n=$open${2}10$n$close:7001
+    done
+    for n in 1 2 3; do
+        raftctl format n$n --cluster second --node $n --members "${list#,}"
+        launch_on $n "$raftd" n$n --listen "$1:7001"
+    done
+    on 4 nft 'table inet t { chain i { type filter hook input priority 0; meta l4proto udp ct state new drop; }; }'
+    head -c 200000 /dev/urandom >value
+    for n in 1 2 3; do
+        address=$open${2}10$n$close:7001
+        patiently on 4 raftctl put large$n @value --servers "$address"
+        on 4 raftctl get large$n --servers "$address" --timeout 60 | cmp -n 200000 - value
+    done
+}
+
+# A client's firewall admits only answers from where it has sent to. Members at 0.0.0.0 have two addresses each.
+case_a_client_has_a_firewall() {
+    answer_behind_firewall 0.0.0.0 10.9.0. 24
+}
+
+# The same at [::].
+case_a_client_has_a_firewall_for_ipv6() {
+    answer_behind_firewall '[::]' fd09:: 64
+}
+
+# The interface of a member with a link-local address is deleted and made again, and so gets another number.
+case_a_link_local_interface_is_made_again() {
+    local n host members='1=[fe80::1%eth0]:7001,2=[fe80::2%eth0]:7001,3=[fe80::3%eth0]:7001'
+    export DGRAFT_SERVERS='[fe80::1%eth0]:7001,[fe80::2%eth0]:7001,[fe80::3%eth0]:7001'
+    hosts 3
+    for n in 1 2 3; do
+        ip -n h$n address add fe80::$n/64 dev eth0 nodad
+        on $n raftctl format n$n --cluster local --node $n --members "$members"
+    done
+    launch_on 1 "$raftd" n1
+    launch_on 2 "$raftd" n2
+    launch_on 3 "$raftd" n3 --listen '[::]:7001'
+    on 1 raftctl status --wait --timeout 60
+
+    for n in 2 3; do
+        ip link delete port$n
+        ip link add port$n type veth peer name eth0 netns h$n
+        ip link set port$n master bridge0 up
+        ip -n h$n link set eth0 up
+        ip -n h$n address add fe80::$n/64 dev eth0 nodad
+        for host in 1 2 3; do ip -n h$host neighbour flush all; done
+        patiently on 1 raftctl put after$n 1
+        on 1 raftctl status --wait --timeout 60
+    done
+}

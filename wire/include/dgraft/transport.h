@@ -26,6 +26,9 @@ struct dgraft_address {
     bool opens_aes; /* on a sealed transport: the sender of the datagram can also open AES-256-GCM */
     bool monitor;   /* on a sealed transport: the datagram was sealed with the monitors' key */
     bool caller;    /* on a sealed transport: the datagram was sealed with the callers' key */
+    /* On udp: says at which of this host's addresses the datagram arrived, so that the answer leaves from there. Only that
+     * transport can read it. 0: the system chooses. */
+    uint8_t local;
 };
 
 /* The kind of a message, for transports that can match a question with its answers. Others treat all as ONE_WAY. */
@@ -202,7 +205,7 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_address_check(const char *text, char *
  * such as 10.0.5, the copy has the same address as four decimal numbers. */
 void dgraft_address_normalize(const char *stored, char *text, size_t text_bytes);
 
-/* Returns whether two addresses have the same `size` and `bytes`. The fields about keys are ignored. */
+/* Returns whether two addresses have the same `size` and `bytes`. The other fields are ignored. */
 bool dgraft_address_equal(const struct dgraft_address *a, const struct dgraft_address *b);
 
 struct dgraft_udp_options {

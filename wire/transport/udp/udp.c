@@ -25,6 +25,7 @@ static void forget(struct dgraft_udp *udp, dgraft_node_id id)
 static void place(struct dgraft_udp *udp, dgraft_node_id id, const struct dgraft_address *address)
 {
     udp->peers[id - 1] = *address;
+    udp->peers[id - 1].local = 0; /* it may be the source of a datagram */
     forget(udp, id);
     dgraft_udp_path_begin(udp, id);
 }
@@ -107,12 +108,13 @@ static enum dgraft_status udp_peer_add(struct dgraft_transport *transport, dgraf
 
     const int family = udp->both_families ? AF_UNSPEC : udp->family;
     struct dgraft_address address;
-    const enum dgraft_status status = dgraft_udp_read_numbers(text, family, &address);
-    if (status == DGRAFT_STATUS_NOT_FOUND) {
+    if (dgraft_udp_needs_lookups(text, family)) {
         const enum dgraft_status named = dgraft_udp_names_add(&udp->names, id, text, family);
         dgraft_udp_names_take(udp);
         return named;
     }
+
+    const enum dgraft_status status = dgraft_udp_read_numbers(text, family, &address);
     if (status == DGRAFT_OK) {
         dgraft_udp_names_remove(udp->names, id);
         place(udp, id, &address);
@@ -314,7 +316,7 @@ static enum dgraft_status listen_open(struct dgraft_udp *udp, const char *listen
         close(udp->descriptor);
         return status;
     }
-    if (dgraft_udp_read_numbers(listen, udp->family, &address) == DGRAFT_STATUS_NOT_FOUND) {
+    if (dgraft_udp_needs_lookups(listen, udp->family)) {
         udp->listen_name = strdup(listen); /* NULL: the address is not followed */
     }
     return DGRAFT_OK;

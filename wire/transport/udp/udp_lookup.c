@@ -177,6 +177,13 @@ enum dgraft_status dgraft_udp_read_numbers(const char *text, int family, struct 
     return status;
 }
 
+bool dgraft_udp_needs_lookups(const char *text, int family)
+{
+    struct dgraft_address address;
+    const enum dgraft_status status = dgraft_udp_read_numbers(text, family, &address);
+    return status == DGRAFT_STATUS_NOT_FOUND || (status == DGRAFT_OK && strchr(text, '%') != NULL);
+}
+
 enum dgraft_status dgraft_udp_resolve(const char *text, struct dgraft_address *out, char *why, size_t why_bytes)
 {
     return dgraft_udp_lookup(text, AF_UNSPEC, DGRAFT_UDP_PORT_GIVEN, out, why, why_bytes);

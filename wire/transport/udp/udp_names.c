@@ -90,7 +90,8 @@ static void look_up(struct dgraft_udp_names *names, dgraft_node_id id)
         return; /* the peer has another name by now, or none */
     }
 
-    name->due_s = now_s() + (status == DGRAFT_OK ? AGAIN_S : AGAIN_SOON_S);
+    const bool is_cheap = strchr(name->text, '%') != NULL; /* only an interface is looked up */
+    name->due_s = now_s() + (status == DGRAFT_OK && !is_cheap ? AGAIN_S : AGAIN_SOON_S);
     name->failures = status == DGRAFT_OK ? 0 : name->failures + 1;
     if (status == DGRAFT_OK) {
         name->found = found;

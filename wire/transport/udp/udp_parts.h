@@ -35,24 +35,41 @@
 #define UDP_POOL_PLACES   128u
 #define UDP_SPILL_BATCH   8u
 #define UDP_SPILL_BYTES   (32u * 1024 * 1024)
-#define UDP_CONTROL_BYTES 64u
+#define UDP_CONTROL_BYTES 96u /* the size of segments, the count of losses, and the local address */
 #define UDP_SEGMENTS_MAX  64u /* the kernel's limit per message */
 
-/* Space for the option that tells the kernel the size of a message's segments. */
-struct dgraft_udp_width {
-    _Alignas(struct cmsghdr) uint8_t bytes[CMSG_SPACE(sizeof(uint16_t))];
+/* An address of this host, as the kernel takes it for the source of a datagram. */
+union dgraft_udp_local {
+    struct in6_pktinfo six; /* the larger one */
+    struct in_pktinfo four;
+};
+
+#define UDP_LOCALS_MAX 64u
+
+/* The addresses at which datagrams have arrived (udp_local.c). */
+struct dgraft_udp_locals {
+    union dgraft_udp_local of[UDP_LOCALS_MAX]; /* a ring; dgraft_address.local is a place in it, from 1 */
+    uint64_t added;
+};
+
+/* The options of a message: its source address, then the size of its segments. Either may be missing. */
+struct dgraft_udp_control {
+    _Alignas(struct cmsghdr) uint8_t bytes[CMSG_SPACE(sizeof(union dgraft_udp_local)) + CMSG_SPACE(sizeof(uint16_t))];
+    size_t source_bytes;
+    size_t width;
 };
 
 /* Messages for the next sendmmsg. Datagrams of the same size to the same receivers, queued one after the other, become
  * one message with several segments. Their vectors are contiguous, and the messages to all receivers share them. */
 struct dgraft_udp_outbox {
     struct mmsghdr messages[UDP_SEND_BATCH];
-    struct dgraft_udp_width widths[UDP_SEND_BATCH];
+    struct dgraft_udp_control controls[UDP_SEND_BATCH];
     size_t bytes[UDP_SEND_BATCH];      /* of the message */
     unsigned segments[UDP_SEND_BATCH]; /* number of datagrams in it */
     unsigned open_count;               /* how many of the newest messages, one per receiver, can take further segments;
                                           0: none */
     size_t open_width;                 /* size of their segments */
+    uint8_t open_local;                /* their source */
     struct sockaddr_in6 receivers[UDP_SEND_BATCH];
     int errors[UDP_SEND_BATCH]; /* after sending: the errno of a refused message, otherwise 0 */
     unsigned count;
@@ -183,6 +200,7 @@ struct dgraft_udp {
     dgraft_time_ns path_sent_ns[2];
     struct dgraft_udp_port_probe port_probe;
     struct dgraft_udp_group group;
+    struct dgraft_udp_locals locals;
     struct tcp_server *tcp; /* NULL: clients come by UDP only */
     struct tcp_peers tcp_peers;
     struct dgraft_transport_stats stats;
@@ -227,6 +245,10 @@ bool dgraft_udp_answers_have(const struct dgraft_udp_answers *answers, const str
  * dgraft_udp_lookup_all does, if there are only addresses of the other family. */
 enum dgraft_status dgraft_udp_read_numbers(const char *text, int family, struct dgraft_address *out);
 
+/* Returns whether a text must be looked up now and then. That holds for a name, and for a link-local address that names
+ * its interface: an interface that is made again has another number. */
+bool dgraft_udp_needs_lookups(const char *text, int family);
+
 /* udp.c: reports a fault to the transport's user. */
 void dgraft_udp_report(const struct dgraft_udp *udp, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* udp.c: uses the addresses that were found for names. */
@@ -254,6 +276,18 @@ bool dgraft_udp_watch_sending(struct dgraft_udp *udp, const struct dgraft_outgoi
                               uint8_t marker[UDP_PROBE_BYTES]);
 void dgraft_udp_watch_refused(struct dgraft_udp *udp, dgraft_node_id id, const uint8_t *quoted, size_t size);
 dgraft_time_ns dgraft_udp_port_watch(struct dgraft_transport *transport, dgraft_node_id id, dgraft_time_ns now_ns);
+
+/* udp_local.c: asks the kernel for the local address of each datagram, if the socket has several. */
+void dgraft_udp_local_watch(const struct dgraft_udp *udp);
+/* Returns the value for dgraft_address.local that an item of a received message's control data gives; 0: none. */
+uint8_t dgraft_udp_local_note(struct dgraft_udp *udp, const struct cmsghdr *item);
+/* Makes a message leave from that address. `control` is retained until the message is sent. */
+void dgraft_udp_local_attach(const struct dgraft_udp *udp, uint8_t place, struct dgraft_udp_control *control,
+                             struct msghdr *message);
+/* Returns whether a send fails with this error if the host has lost the source address. */
+bool dgraft_udp_local_may_be_gone(int error);
+/* Writes an item of control data. Returns the space that it takes. */
+size_t dgraft_udp_control_put(uint8_t *at, int level, int type, const void *value, size_t size);
 
 /* Where a datagram may be fragmented that is too large for a link. */
 enum dgraft_udp_cutting { DGRAFT_UDP_CUT_ANYWHERE = 1, DGRAFT_UDP_CUT_NOWHERE = 2 };

@@ -52,7 +52,7 @@ static dgraft_time_ns clock_now(void)
 }
 
 /* Returns the size of the largest datagram that the route to an address carries, as far as the kernel knows; 0: there
- * is no route. The route may depend on the source address. */
+ * is no route, or the system does not tell its MTU. The route may depend on the source address. */
 static size_t route_bytes(const struct dgraft_udp *udp, const struct dgraft_address *address)
 {
     const bool four = udp->family == AF_INET;
@@ -121,9 +121,11 @@ static void send_now(struct dgraft_udp *udp, const struct dgraft_address *addres
     struct iovec piece = {.iov_base = bytes, .iov_len = size};
     struct mmsghdr message = {
         .msg_hdr = {.msg_name = &to, .msg_namelen = address->size, .msg_iov = &piece, .msg_iovlen = 1}};
+    struct dgraft_udp_control control;
     int error = 0; /* a failure counts as a lost datagram */
     const uint64_t system_calls = udp->stats.system_calls;
     memcpy(&to, address->bytes, address->size);
+    dgraft_udp_local_attach(udp, address->local, &control, &message.msg_hdr);
     dgraft_udp_hand_over(udp, &message, &error, 1);
     udp->stats.system_calls = system_calls;
 }
@@ -303,8 +305,8 @@ void dgraft_udp_paths_probe(struct dgraft_udp *udp)
         path->asked = here && udp->follows_paths ? route : 0;
         if (route != 0) {
             path->bytes = dgraft_min(route, path->bytes);
-            probe(udp, id, UDP_PROBE_BYTES);
         }
+        probe(udp, id, UDP_PROBE_BYTES);
         if (path->asked != 0) {
             probe(udp, id, path->asked);
         }

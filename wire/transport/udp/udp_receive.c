@@ -80,8 +80,9 @@ void dgraft_udp_inbox_close(struct dgraft_udp_inbox *inbox)
     pool_free_if_unused(inbox->pool);
 }
 
-/* Reads a message's control data: the size of coalesced segments, and how many datagrams were lost so far. */
-static size_t control_of(struct dgraft_udp *udp, struct msghdr *message)
+/* Reads a message's control data: the size of coalesced segments, how many datagrams were lost so far, and the
+ * address that it was sent to. */
+static size_t control_of(struct dgraft_udp *udp, struct msghdr *message, uint8_t *local)
 {
     size_t segment_bytes = 0;
     for (struct cmsghdr *item = CMSG_FIRSTHDR(message); item != NULL; item = CMSG_NXTHDR(message, item)) {
@@ -94,6 +95,8 @@ static size_t control_of(struct dgraft_udp *udp, struct msghdr *message)
             memcpy(&lost, CMSG_DATA(item), sizeof lost);
             udp->stats.dropped_overflow += lost - udp->in.overflow_seen;
             udp->in.overflow_seen = lost;
+        } else {
+            *local = dgraft_udp_local_note(udp, item);
         }
     }
     return segment_bytes;
@@ -131,7 +134,8 @@ static void arrive(struct dgraft_udp *udp, struct intake *intake, unsigned at, s
 {
     struct dgraft_udp_inbox *in = &udp->in;
     struct mmsghdr *message = &intake->messages[at];
-    size_t segment_bytes = control_of(udp, &message->msg_hdr);
+    uint8_t local = 0;
+    size_t segment_bytes = control_of(udp, &message->msg_hdr, &local);
     struct dgraft_udp_arrival *arrival = &in->arrivals[in->first + in->count];
 
     *arrival = (struct dgraft_udp_arrival){.buffer = buffer, .size = message->msg_len, .to_group = in->from_group};
@@ -140,6 +144,7 @@ static void arrive(struct dgraft_udp *udp, struct intake *intake, unsigned at, s
     if (buffer == NULL || cut) {
         udp->stats.dropped_overflow++;
     } else if (dgraft_udp_source(&intake->sources[at], message->msg_hdr.msg_namelen, &arrival->source)) {
+        arrival->source.local = local;
         in->count++;
         return;
     }

@@ -19,6 +19,7 @@ struct receivers {
     struct sockaddr_in6 items[DGRAFT_NODE_ID_MAX]; /* large enough for a sockaddr_in, too */
     socklen_t sizes[DGRAFT_NODE_ID_MAX];
     unsigned count;
+    uint8_t local; /* the source of an answer; 0: the kernel chooses */
 };
 
 /* Converts an IPv4 address for an IPv6 socket that serves both families. */
@@ -62,11 +63,13 @@ static void receivers_of(struct dgraft_udp *udp, const struct dgraft_outgoing *o
 {
     const dgraft_node_set at_once = dgraft_udp_group_reaches(udp, outgoing->to, datagram_bytes);
     list->count = 0;
+    list->local = 0;
     if (at_once != 0) {
         receivers_add(udp, list, &udp->group.address);
     }
     if (outgoing->to == 0) {
         receivers_add(udp, list, &outgoing->address);
+        list->local = outgoing->address.local;
     }
     for (dgraft_node_set left = outgoing->to & ~at_once & ~dgraft_udp_paused(udp); left != 0; left &= left - 1) {
         receivers_add(udp, list, &udp->peers[dgraft_node_set_first(left) - 1]);
@@ -131,22 +134,35 @@ static bool segmentation_refused(struct dgraft_udp *udp, int error, size_t segme
     return false;
 }
 
-static void width_set(struct dgraft_udp_width *control, size_t segment_bytes)
+static void width_set(struct dgraft_udp_control *control, size_t segment_bytes, struct msghdr *message)
 {
     const uint16_t width = (uint16_t)segment_bytes;
-    const struct cmsghdr header = {
-        .cmsg_level = IPPROTO_UDP, .cmsg_type = UDP_SEGMENT, .cmsg_len = CMSG_LEN(sizeof width)};
-    memset(control, 0, sizeof *control);
-    memcpy(control->bytes, &header, sizeof header);
-    memcpy(control->bytes + CMSG_LEN(0), &width, sizeof width);
+    const size_t size =
+        dgraft_udp_control_put(control->bytes + control->source_bytes, IPPROTO_UDP, UDP_SEGMENT, &width, sizeof width);
+    control->width = segment_bytes;
+    message->msg_control = control;
+    message->msg_controllen = (socklen_t)(control->source_bytes + size);
 }
 
 static size_t width_of(const struct mmsghdr *message)
 {
-    const struct dgraft_udp_width *control = message->msg_hdr.msg_control;
-    uint16_t width;
-    memcpy(&width, control->bytes + CMSG_LEN(0), sizeof width);
-    return width;
+    const struct dgraft_udp_control *control = message->msg_hdr.msg_control;
+    return control->width;
+}
+
+/* Sends a refused answer again from the kernel's choice, if its source address may be gone. Returns the new error. */
+static int send_without_source(struct dgraft_udp *udp, struct mmsghdr *message, int error)
+{
+    struct dgraft_udp_control *control = message->msg_hdr.msg_control;
+    if (control == NULL || control->source_bytes == 0 || !dgraft_udp_local_may_be_gone(error)) {
+        return error;
+    }
+
+    struct mmsghdr again = *message;
+    again.msg_hdr.msg_control = control->bytes + control->source_bytes;
+    again.msg_hdr.msg_controllen -= (socklen_t)control->source_bytes;
+    dgraft_udp_hand_over(udp, &again, &error, 1);
+    return error;
 }
 
 /* Sends a queued message with several segments again, as single datagrams. */
@@ -159,7 +175,8 @@ static void send_plainly(struct dgraft_udp *udp, unsigned at)
     int errors[UDP_SEGMENTS_MAX] = {0};
     const struct msghdr *whole = &out->messages[at].msg_hdr;
     struct dgraft_pieces pieces = {.items = whole->msg_iov, .count = whole->msg_iovlen};
-    const size_t width = width_of(&out->messages[at]);
+    const struct dgraft_udp_control *control = whole->msg_control;
+    const size_t width = control->width;
     size_t left = out->bytes[at];
     size_t used = 0;
     unsigned count = 0;
@@ -174,7 +191,9 @@ static void send_plainly(struct dgraft_udp *udp, unsigned at)
         messages[count] = (struct mmsghdr){.msg_hdr = {.msg_name = whole->msg_name,
                                                        .msg_namelen = whole->msg_namelen,
                                                        .msg_iov = &vectors[first],
-                                                       .msg_iovlen = used - first}};
+                                                       .msg_iovlen = used - first,
+                                                       .msg_control = whole->msg_control,
+                                                       .msg_controllen = (socklen_t)control->source_bytes}};
     }
 
     dgraft_udp_hand_over(udp, messages, errors, count);
@@ -190,7 +209,7 @@ static bool same_receiver(const struct msghdr *a, const struct msghdr *b)
     return a->msg_namelen == b->msg_namelen && memcmp(a->msg_name, b->msg_name, a->msg_namelen) == 0;
 }
 
-/* Moves a message to an earlier place. Its receiver and width stay where they are, because it points to them. */
+/* Moves a message to an earlier place. Its receiver and options stay where they are, because it points to them. */
 static void move_ahead(struct dgraft_udp_outbox *out, unsigned from, unsigned to)
 {
     const struct mmsghdr message = out->messages[from];
@@ -235,6 +254,9 @@ static void hand_over_all(struct dgraft_udp *udp)
 
     dgraft_udp_hand_over(udp, out->messages, out->errors, out->count);
     for (unsigned i = 0; i < out->count; i++) {
+        if (out->errors[i] != 0) {
+            out->errors[i] = send_without_source(udp, &out->messages[i], out->errors[i]);
+        }
         if (out->errors[i] == 0) {
             udp->stats.sent_datagrams += out->segments[i];
             udp->stats.sent_bytes += out->bytes[i];
@@ -273,6 +295,9 @@ static bool joins(const struct dgraft_udp *udp, size_t size, const struct receiv
         out->bytes[first] + size > UDP_DATAGRAM_BYTES_MAX) {
         return false;
     }
+    if (out->open_local != list->local) {
+        return false;
+    }
 
     for (unsigned i = 0; i < list->count; i++) {
         if (out->messages[first + i].msg_hdr.msg_namelen != list->sizes[i] ||
@@ -289,9 +314,7 @@ static void join(struct dgraft_udp_outbox *out, size_t size)
     for (unsigned at = out->count - out->open_count; at < out->count; at++) {
         struct msghdr *message = &out->messages[at].msg_hdr;
         if (out->segments[at]++ == 1) {
-            width_set(&out->widths[at], out->open_width);
-            message->msg_control = &out->widths[at];
-            message->msg_controllen = sizeof out->widths[at].bytes;
+            width_set(&out->controls[at], out->open_width, message);
         }
         message->msg_iovlen = (size_t)(&out->vectors[out->vector_count] - message->msg_iov);
         out->bytes[at] += size;
@@ -303,8 +326,9 @@ static void join(struct dgraft_udp_outbox *out, size_t size)
 }
 
 /* Begins a message to each receiver with the vectors from `first` on. */
-static void begin(struct dgraft_udp_outbox *out, unsigned first, size_t size, const struct receivers *list)
+static void begin(struct dgraft_udp *udp, unsigned first, size_t size, const struct receivers *list)
 {
+    struct dgraft_udp_outbox *out = &udp->out;
     for (unsigned i = 0; i < list->count; i++) {
         const unsigned at = out->count++;
         out->receivers[at] = list->items[i];
@@ -314,8 +338,10 @@ static void begin(struct dgraft_udp_outbox *out, unsigned first, size_t size, co
                                                          .msg_namelen = list->sizes[i],
                                                          .msg_iov = out->vectors + first,
                                                          .msg_iovlen = out->vector_count - first}};
+        dgraft_udp_local_attach(udp, list->local, &out->controls[at], &out->messages[at].msg_hdr);
     }
 
+    out->open_local = list->local;
     out->open_count = size > 0 ? list->count : 0;
     out->open_width = size;
 }
@@ -381,7 +407,7 @@ static void queue(struct dgraft_udp *udp, struct dgraft_pieces *pieces, size_t s
     if (joined) {
         join(out, size);
     } else {
-        begin(out, first, size, list);
+        begin(udp, first, size, list);
     }
 }
 

@@ -55,6 +55,7 @@ void dgraft_udp_options_set(struct dgraft_udp *udp, uint32_t receive_buffer_byte
     }
 
     (void)setsockopt(fd, IPPROTO_UDP, UDP_GRO, &on, sizeof on);
+    dgraft_udp_local_watch(udp);
 
     /* Setting 0 changes nothing, but fails if the option does not exist. */
     udp->segmentation = setsockopt(fd, IPPROTO_UDP, UDP_SEGMENT, &none, sizeof none) == 0;
@@ -98,7 +99,7 @@ bool dgraft_udp_host_has(const struct dgraft_address *address)
     there.sin6_port = 0; /* the port is at the same place for IPv4 */
     const int fd = open_at(&there, address->size);
     if (fd < 0) {
-        return errno != EADDRNOTAVAIL;
+        return errno != EADDRNOTAVAIL && errno != ENODEV; /* the second: its interface is gone */
     }
     close(fd);
     return true;
