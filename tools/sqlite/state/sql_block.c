@@ -1,6 +1,7 @@
 #include "sql_block.h"
 
 #include "file_errors.h"
+#include "min_max.h"
 #include "write_all.h"
 
 #include <errno.h>
@@ -49,6 +50,26 @@ bool sql_may_pass(int error)
 int sql_write_at(int file, uint64_t offset, const uint8_t *bytes, size_t size)
 {
     return dgraft_write_all_at(file, bytes, size, offset) ? 0 : errno;
+}
+
+int sql_allocate(int file, uint64_t offset, uint64_t size)
+{
+    static const uint8_t zeros[4 * SQL_BLOCK_BYTES];
+    int error = EINTR;
+    while (error == EINTR) {
+        error = posix_fallocate(file, (off_t)offset, (off_t)size);
+    }
+    if (error != EPERM && error != ENOSYS && error != EINVAL && error != EOPNOTSUPP) {
+        return error;
+    }
+
+    const off_t old_end = lseek(file, 0, SEEK_END);
+    const uint64_t end = offset + size;
+    error = old_end < 0 ? errno : 0;
+    for (uint64_t at = (uint64_t)old_end; error == 0 && at < end; at += sizeof zeros) {
+        error = sql_write_at(file, at, zeros, dgraft_min_size(sizeof zeros, end - at));
+    }
+    return error;
 }
 
 int sql_above_stdio(int file)

@@ -43,6 +43,10 @@ bool sql_may_pass(int error);
 
 int sql_write_at(int file, uint64_t offset, const uint8_t *bytes, size_t size);
 
+/* As posix_fallocate. Where a sandbox or the file system refuses that call, extends the file with zeros. Returns 0 or an
+ * errno. */
+int sql_allocate(int file, uint64_t offset, uint64_t size);
+
 /* Replaces a descriptor below 3, which would receive the output of a program that has closed its own. -1 stays. */
 int sql_above_stdio(int file);
 

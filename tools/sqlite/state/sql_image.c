@@ -255,10 +255,7 @@ int sql_image_change(struct sql_image *image, const struct sql_change *change)
 
 int sql_image_allocate(struct sql_image *image, uint64_t size)
 {
-    int error = size > image->size ? EINTR : 0;
-    while (error == EINTR) {
-        error = posix_fallocate(image->file, (off_t)image->size, (off_t)(size - image->size));
-    }
+    const int error = size > image->size ? sql_allocate(image->file, image->size, size - image->size) : 0;
     if (error != 0) {
         return ftruncate(image->file, (off_t)image->size) == 0 ? error : errno;
     }

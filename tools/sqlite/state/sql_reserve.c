@@ -1,6 +1,7 @@
 #include "sql_reserve.h"
 
 #include "min_max.h"
+#include "sql_block.h"
 #include "sql_directory.h"
 
 #include <errno.h>
@@ -78,7 +79,7 @@ uint64_t sql_reserve_free_bytes(const struct sql_reserve *reserve)
 /* A quota shows only when the allocation fails. */
 static int allocate(struct sql_reserve *reserve, uint64_t bytes)
 {
-    const int error = bytes > 0 ? posix_fallocate(reserve->file, (off_t)reserve->size, (off_t)bytes) : 0;
+    const int error = bytes > 0 ? sql_allocate(reserve->file, reserve->size, bytes) : 0;
     if (error == 0) {
         reserve->size += bytes;
     } else {
