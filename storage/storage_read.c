@@ -218,7 +218,7 @@ static enum dgraft_status verify_batch(struct dgraft_storage *storage, struct dg
         return DGRAFT_OK;
     }
 
-    const size_t records_bytes = (size_t)batch->length - DGRAFT_BATCH_HEADER_BYTES;
+    const size_t records_bytes = dgraft_size_or_max(batch->length) - DGRAFT_BATCH_HEADER_BYTES;
     if (size == records_bytes) {
         at->is_verified = dgraft_batch_matches(batch, bytes, size);
     } else {
@@ -241,7 +241,7 @@ static enum dgraft_status copy_batch(struct dgraft_storage *storage, struct dgra
                                      uint8_t *bytes, size_t size, uint32_t *count, size_t *used, struct dgraft_why *why)
 {
     const uint64_t left = at->batch.offset + at->batch.length - at->offset;
-    const size_t wanted = dgraft_min(left, size);
+    const size_t wanted = dgraft_min_size(left, size);
     const int64_t got = dgraft_disk_read(&storage->disk, storage->reader.window.file, bytes, wanted, at->offset);
     if (got < 0) {
         return failed(storage, (int)got, why);

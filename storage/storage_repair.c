@@ -2,6 +2,8 @@
  * batch. */
 #include "storage_private.h"
 
+#include "min_max.h"
+
 #include <errno.h>
 #include <stdlib.h>
 
@@ -79,10 +81,10 @@ static enum dgraft_status salvage_records(struct dgraft_storage *storage, const 
     for (dgraft_index index = salvage->first; status == DGRAFT_OK; index++) {
         struct dgraft_record record;
         size_t used = 0;
-        const bool there =
-            index <= salvage->last &&
-            dgraft_record_decode(bytes + at, (size_t)salvage->bytes - at, &record, &used) == DGRAFT_ACCEPT &&
-            record.entry.index == index;
+        const bool there = index <= salvage->last &&
+                           dgraft_record_decode(bytes + at, dgraft_size_or_max(salvage->bytes) - at, &record, &used) ==
+                               DGRAFT_ACCEPT &&
+                           record.entry.index == index;
         const bool wanted = there && dgraft_holes_have(&storage->log.holes, index);
         if (!wanted && plan->batch.count > 0) {
             status = write_again(storage, plan, (struct iovec){bytes + begin, at - begin}, why);
@@ -118,11 +120,11 @@ enum dgraft_status dgraft_storage_salvage(struct dgraft_storage *storage, const 
         const struct dgraft_salvage *salvage = &recovery->salvage[i];
         char name[DGRAFT_SEGMENT_NAME_BYTES];
         dgraft_segment_name(salvage->sequence, name);
-        uint8_t *bytes = malloc((size_t)salvage->bytes);
+        uint8_t *bytes = malloc(dgraft_size_or_max(salvage->bytes));
         const int file = dgraft_disk_open(&storage->disk, name, DGRAFT_FS_READ);
         int64_t got = bytes == NULL ? -ENOMEM : file;
         if (bytes != NULL && file >= 0) {
-            got = dgraft_disk_read(&storage->disk, file, bytes, (size_t)salvage->bytes, salvage->offset);
+            got = dgraft_disk_read(&storage->disk, file, bytes, dgraft_size_or_max(salvage->bytes), salvage->offset);
         }
         dgraft_disk_close(&storage->disk, file);
         if (got != (int64_t)salvage->bytes) {

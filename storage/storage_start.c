@@ -88,7 +88,7 @@ static enum dgraft_status rewrite_last(struct dgraft_storage *storage, struct dg
     const uint64_t size = plan->batch.length - DGRAFT_BATCH_HEADER_BYTES;
 
     dgraft_segment_name(plan->sequence, name);
-    uint8_t *bytes = malloc(size == 0 ? 1 : (size_t)size);
+    uint8_t *bytes = malloc(size == 0 ? 1 : dgraft_size_or_max(size));
     if (bytes == NULL) {
         return dgraft_why_errno(why, &storage->disk, "read", name, -ENOMEM);
     }
@@ -96,15 +96,15 @@ static enum dgraft_status rewrite_last(struct dgraft_storage *storage, struct dg
     enum dgraft_status status = DGRAFT_OK;
     const int file = dgraft_disk_open(&storage->disk, name, DGRAFT_FS_READ);
     const int64_t got = file < 0 ? file
-                                 : dgraft_disk_read(&storage->disk, file, bytes, (size_t)size,
+                                 : dgraft_disk_read(&storage->disk, file, bytes, dgraft_size_or_max(size),
                                                     plan->batch.offset + DGRAFT_BATCH_HEADER_BYTES);
     dgraft_disk_close(&storage->disk, file);
-    if (got < 0 || (uint64_t)got != size || !dgraft_batch_matches(&plan->batch, bytes, (size_t)size)) {
+    if (got < 0 || (uint64_t)got != size || !dgraft_batch_matches(&plan->batch, bytes, dgraft_size_or_max(size))) {
         status = dgraft_why_errno(why, &storage->disk, "read", name, got < 0 ? got : -EIO);
     } else if (!dgraft_log_index_reserve(&storage->log, plan)) {
         status = dgraft_why_errno(why, &storage->disk, "read", name, -ENOMEM);
     } else {
-        struct iovec pieces[3] = {{NULL, 0}, {bytes, (size_t)size}, {NULL, 0}};
+        struct iovec pieces[3] = {{NULL, 0}, {bytes, dgraft_size_or_max(size)}, {NULL, 0}};
         plan->batch.saves = storage->saves;
         plan->batch.term = storage->term;
         if (dgraft_writer_append(&storage->writer, &plan->batch, pieces, 3)) {

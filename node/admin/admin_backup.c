@@ -52,7 +52,7 @@ static void answer_kept(struct reply reply, const struct dgraft_client_request *
     struct dgraft_why why = {.text = ""};
     struct backup_piece piece = {.offset = dgraft_get_u64(payload),
                                  .bytes = answer + BACKUP_ANSWER_BYTES,
-                                 .size = dgraft_min(size, DGRAFT_ADMIN_BACKUP_BYTES_MAX)};
+                                 .size = dgraft_min_size(size, DGRAFT_ADMIN_BACKUP_BYTES_MAX)};
     const enum dgraft_status status = ticket != 0 ? take_step(reply.driver, request, &piece, &why) : DGRAFT_OK;
     if (status != DGRAFT_OK) {
         refuse_backup(reply, status, why.text);

@@ -1,6 +1,7 @@
 /* Encodes and decodes the image of a core's block, most of which is unused and zero. */
 #include "flight_codec.h"
 #include "flight_format.h"
+#include "min_max.h"
 
 #include <string.h>
 #include <xxhash.h>
@@ -76,10 +77,10 @@ bool dgraft_flight_image_decode(const uint8_t *bytes, size_t size, void *core, s
             others > (size_t)(end - at) / sizeof(uint64_t)) {
             return false;
         }
-        word += zeros;
+        word += dgraft_size_or_max(zeros);
         memcpy(out + word * sizeof(uint64_t), at, (size_t)others * sizeof(uint64_t));
         at += others * sizeof(uint64_t);
-        word += others;
+        word += dgraft_size_or_max(others);
     }
     return at == end && core_bytes % sizeof(uint64_t) == 0;
 }

@@ -205,7 +205,7 @@ size_t dgraft_replica_take(struct dgraft_replica_reader *reader, void *bytes, si
         return dgraft_loader_read(reader->loader, bytes, size);
     }
 
-    size = dgraft_min(size, reader->size);
+    size = dgraft_min_size(size, reader->size);
     if (size > 0) {
         memcpy(bytes, reader->bytes, size);
         reader->bytes += size;

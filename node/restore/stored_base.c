@@ -73,6 +73,7 @@ static enum dgraft_status load_snapshot(struct stored *stored, struct start_snap
     }
 
     read = read && !loader.unreadable;
+    const char *remedy = dgraft_loader_memory_remedy(&loader);
     dgraft_loader_end(&loader);
     if (!read) {
         return dgraft_why_set(why, DGRAFT_STATUS_IO, "%.300s cannot be read any more; if its node runs, try again",
@@ -88,7 +89,7 @@ static enum dgraft_status load_snapshot(struct stored *stored, struct start_snap
     case LOADER_MORE:
     case LOADER_NO_MEMORY:
     case LOADER_MACHINE_MEMORY:
-        return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "there is no memory for %.300s", base->path);
+        return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "there is no memory for %.300s; %s", base->path, remedy);
     case LOADER_NOT_NOW:
         return dgraft_why_set(why, DGRAFT_STATUS_BUSY, "the state machine cannot begin to load %.300s now; try again",
                               base->path);

@@ -77,7 +77,7 @@ enum dgraft_save_step dgraft_machine_save_piece(const struct dgraft_state_machin
 
     struct whole *whole = saving;
     const size_t left = whole->writer.size - whole->at;
-    const size_t size = dgraft_min(left, PIECE_BYTES);
+    const size_t size = dgraft_min_size(left, PIECE_BYTES);
     writer->failed = writer->failed || whole->writer.failed;
     if (whole->writer.failed || (size > 0 && !dgraft_snapshot_write(writer, whole->writer.bytes + whole->at, size))) {
         return DGRAFT_SAVE_FAILED;

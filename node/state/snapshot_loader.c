@@ -13,7 +13,7 @@
 bool dgraft_loader_begin(struct snapshot_loader *loader, const struct dgraft_state_machine *machine,
                          const struct dgraft_snapshot *snapshot)
 {
-    const size_t size = dgraft_min(snapshot->size, machine != NULL ? SLICE_BYTES : FRONT_BYTES);
+    const size_t size = dgraft_min_size(snapshot->size, machine != NULL ? SLICE_BYTES : FRONT_BYTES);
     *loader = (struct snapshot_loader){.machine = machine,
                                        .snapshot = *snapshot,
                                        .bytes = malloc(size + 1),
@@ -92,12 +92,12 @@ static enum loader_step take_front(struct snapshot_loader *loader)
 
 static void plan_read(struct snapshot_loader *loader)
 {
-    loader->size = dgraft_min(loader->snapshot.size - loader->at, dgraft_min(loader->capacity, loader->piece_max));
+    loader->size = dgraft_min_size(loader->snapshot.size - loader->at, dgraft_min(loader->capacity, loader->piece_max));
 }
 
 void dgraft_loader_limit(struct snapshot_loader *loader, size_t piece_max)
 {
-    loader->piece_max = piece_max < LOADER_PIECE_MIN ? LOADER_PIECE_MIN : dgraft_min(piece_max, SLICE_BYTES);
+    loader->piece_max = piece_max < LOADER_PIECE_MIN ? LOADER_PIECE_MIN : dgraft_min_size(piece_max, SLICE_BYTES);
     if (loader->loading != NULL) { /* members and sessions are read as a whole */
         plan_read(loader);
     }
@@ -114,7 +114,7 @@ enum loader_step dgraft_loader_take(struct snapshot_loader *loader)
         front = loader->state.front_bytes;
     }
 
-    const size_t piece = dgraft_min(loader->size - front, loader->piece_max);
+    const size_t piece = dgraft_min_size(loader->size - front, loader->piece_max);
     errno = 0;
     if (piece > 0 && !dgraft_machine_load_piece(loader->machine, loader->loading, loader->bytes + front, piece)) {
         return errno == ENOMEM ? LOADER_MACHINE_MEMORY : LOADER_MACHINE;
@@ -151,14 +151,14 @@ size_t dgraft_loader_read(struct snapshot_loader *loader, uint8_t *bytes, size_t
     size_t done = 0;
     while (done < size && dgraft_loader_bytes_left(loader) > 0) {
         if (loader->unread == 0) {
-            loader->size = dgraft_min(loader->snapshot.size - loader->at, loader->capacity);
+            loader->size = dgraft_min_size(loader->snapshot.size - loader->at, loader->capacity);
             if (!read_planned(loader)) {
                 break;
             }
             loader->at += loader->size;
             loader->unread = loader->size;
         }
-        const size_t part = dgraft_min(size - done, loader->unread);
+        const size_t part = dgraft_min_size(size - done, loader->unread);
         memcpy(bytes + done, loader->bytes + loader->size - loader->unread, part);
         loader->unread -= part;
         done += part;
@@ -177,6 +177,22 @@ enum loader_step dgraft_loader_restore(struct snapshot_loader *loader)
         return LOADER_DONE;
     }
     return errno == ENOMEM ? LOADER_MACHINE_MEMORY : LOADER_MACHINE;
+}
+
+/* With 32 bits, a process has 2 to 4 GiB of addresses, and seldom half of them in one range. */
+bool dgraft_loader_exceeds_addresses(const struct snapshot_loader *loader)
+{
+    return sizeof(size_t) < sizeof(uint64_t) && loader->snapshot.size > SIZE_MAX / 4;
+}
+
+const char *dgraft_loader_memory_remedy(const struct snapshot_loader *loader)
+{
+    if (dgraft_loader_exceeds_addresses(loader)) {
+        return "the state is too large for the address space of a 32-bit process: use a 64-bit one, or keep the state "
+               "on "
+               "disk and read it with load_from";
+    }
+    return "give this process more memory, and start it again";
 }
 
 void dgraft_loader_end(struct snapshot_loader *loader)

@@ -67,6 +67,10 @@ enum loader_step dgraft_loader_take_all(struct snapshot_loader *loader);
 size_t dgraft_loader_read(struct snapshot_loader *loader, uint8_t *bytes, size_t size);
 uint64_t dgraft_loader_bytes_left(const struct snapshot_loader *loader);
 
+/* After a lack of memory: return whether a 32-bit address space is the likely cause, and what helps. */
+bool dgraft_loader_exceeds_addresses(const struct snapshot_loader *loader);
+const char *dgraft_loader_memory_remedy(const struct snapshot_loader *loader);
+
 /* Also accepts an all-zero loader. */
 void dgraft_loader_end(struct snapshot_loader *loader);
 

@@ -32,7 +32,7 @@ static bool take_bytes(void *context, const uint8_t *bytes, size_t size)
 {
     struct draft *draft = context;
     for (size_t at = 0; at < size && flush_draft(draft, PIECE_BYTES); at += PIECE_BYTES) {
-        (void)dgraft_snapshot_write(&draft->buffer, bytes + at, dgraft_min(size - at, PIECE_BYTES));
+        (void)dgraft_snapshot_write(&draft->buffer, bytes + at, dgraft_min_size(size - at, PIECE_BYTES));
     }
     return flush_draft(draft, PIECE_BYTES);
 }

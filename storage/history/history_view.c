@@ -134,7 +134,7 @@ static int pass_name(void *context, const char *name)
 
 static struct dgraft_fs *below_of(struct dgraft_fs *fs)
 {
-    return ((struct dgraft_history_view *)fs)->below;
+    return ((struct dgraft_history_view *)(void *)fs)->below;
 }
 
 static int view_list(struct dgraft_fs *fs, const char *path, int (*found)(void *context, const char *name),
@@ -149,7 +149,7 @@ static int view_list(struct dgraft_fs *fs, const char *path, int (*found)(void *
     }
 
     dgraft_disk_init(&disk, below_of(fs), path);
-    uint64_t sequence = find_oldest(&disk, listing.oldest, ((struct dgraft_history_view *)fs)->needed);
+    uint64_t sequence = find_oldest(&disk, listing.oldest, ((struct dgraft_history_view *)(void *)fs)->needed);
     for (; result == 0 && sequence < listing.oldest; sequence++) {
         dgraft_segment_name(sequence, name);
         result = found(context, name);

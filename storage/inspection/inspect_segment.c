@@ -160,7 +160,7 @@ static void show_good_records(struct dgraft_inspect_pass *pass, const char *path
     const struct dgraft_inspect_visitor *visitor = pass->visitor;
     size_t at = DGRAFT_BATCH_HEADER_BYTES;
     if (pass->records != NULL) {
-        pass->records(visitor->context, bytes + at, (size_t)batch->length - at, pass->plan.last.term);
+        pass->records(visitor->context, bytes + at, dgraft_size_or_max(batch->length) - at, pass->plan.last.term);
     }
 
     for (uint32_t i = 0; pass->records == NULL && i < batch->count; i++) {
@@ -215,7 +215,8 @@ static int show_records(struct dgraft_inspect_pass *pass, const char *path, cons
         return 0;
     }
     if (good && batch->length <= pass->scan.whole_bytes) {
-        const uint8_t *bytes = dgraft_window_view(&pass->scan.window, batch->offset, (size_t)batch->length, &error);
+        const uint8_t *bytes =
+            dgraft_window_view(&pass->scan.window, batch->offset, dgraft_size_or_max(batch->length), &error);
         if (bytes != NULL) {
             show_good_records(pass, path, batch, bytes);
         }

@@ -19,7 +19,7 @@ struct rebuilt_header {
 
 static struct rebuilt_headers *view_of(struct dgraft_fs *fs)
 {
-    return (struct rebuilt_headers *)fs;
+    return (struct rebuilt_headers *)(void *)fs;
 }
 
 static bool read_batch(struct dgraft_disk *disk, int file, const struct dgraft_place *place, struct dgraft_batch *batch)
@@ -163,7 +163,7 @@ static ssize_t view_pread(struct dgraft_fs *fs, int file, void *bytes, size_t si
     if (header == NULL || offset >= DGRAFT_BLOCK_BYTES) {
         return view_of(fs)->below->ops->pread(view_of(fs)->below, file, bytes, size, offset);
     }
-    size = dgraft_min(size, DGRAFT_BLOCK_BYTES - offset);
+    size = dgraft_min_size(size, DGRAFT_BLOCK_BYTES - offset);
     memcpy(bytes, header->block + offset, size);
     return (ssize_t)size;
 }

@@ -76,7 +76,7 @@ static void repair_runs(struct dgraft_log_index *log, const struct dgraft_plan *
         scratch_run(log, &count, log->runs[at]);
     }
 
-    const size_t kept = dgraft_min(count, log->runs_max);
+    const size_t kept = dgraft_min_size(count, log->runs_max);
     memcpy(log->runs, log->scratch + (count - kept), kept * sizeof *log->runs);
     log->run_count = (uint32_t)kept;
 }

@@ -61,7 +61,7 @@ const uint8_t *dgraft_window_read(struct dgraft_window *window, uint64_t offset,
         kept_at = (size_t)(window->bytes - window->memory) + window->size - kept;
     }
     if (wanted > window->capacity) {
-        uint8_t *larger = realloc(window->memory, (size_t)wanted + LINE_BYTES);
+        uint8_t *larger = realloc(window->memory, dgraft_size_or_max(wanted + LINE_BYTES));
         if (larger == NULL) {
             *error = -ENOMEM;
             return NULL;
@@ -95,7 +95,7 @@ int dgraft_scan_zeros(struct dgraft_scan *scan, uint64_t offset, uint64_t *nonze
     *nonzero_end = offset;
     while (offset < scan->window.file_bytes) {
         const uint64_t left = scan->window.file_bytes - offset;
-        const size_t size = dgraft_min(left, STEP_BYTES);
+        const size_t size = dgraft_min_size(left, STEP_BYTES);
         const uint8_t *bytes = dgraft_window_view(&scan->window, offset, size, &error);
         if (bytes == NULL) {
             return error; /* the file became shorter: nothing is there */
@@ -122,7 +122,7 @@ static int find_nonzero(struct dgraft_scan *scan, uint64_t offset, bool *found)
     *found = false;
     while (offset < scan->window.file_bytes && !*found && !scan->trusts_ends) {
         const uint64_t left = scan->window.file_bytes - offset;
-        const size_t size = dgraft_min(left, STEP_BYTES);
+        const size_t size = dgraft_min_size(left, STEP_BYTES);
         const uint8_t *bytes = dgraft_window_view(&scan->window, offset, size, &error);
         if (bytes == NULL) {
             return error;
@@ -203,7 +203,7 @@ static int find_batches(struct dgraft_scan *scan, uint64_t older, bool empty, bo
     }
 
     const uint64_t behind = scan->window.file_bytes - DGRAFT_BLOCK_BYTES;
-    const size_t size = dgraft_min(behind, DGRAFT_BLOCK_BYTES);
+    const size_t size = dgraft_min_size(behind, DGRAFT_BLOCK_BYTES);
     const uint8_t *bytes = dgraft_window_view(&scan->window, DGRAFT_BLOCK_BYTES, size, &error);
     const bool none = bytes != NULL && (empty ? size < DGRAFT_BATCH_HEADER_BYTES || !dgraft_batch_begins(bytes)
                                               : dgraft_all_zero(bytes, size));
@@ -220,7 +220,7 @@ int dgraft_scan_header(struct dgraft_scan *scan, uint64_t older, enum dgraft_seg
                        struct dgraft_segment_header *out, bool *behind)
 {
     const uint64_t file_bytes = scan->window.file_bytes;
-    const size_t size = dgraft_min(file_bytes, DGRAFT_BLOCK_BYTES);
+    const size_t size = dgraft_min_size(file_bytes, DGRAFT_BLOCK_BYTES);
     *behind = false;
     for (int look = 0; look < 2; look++) {
         int error = 0;
@@ -322,7 +322,7 @@ static int sum_in_steps(struct dgraft_scan *scan, const struct dgraft_batch *bat
     *checksum = 0;
     (void)XXH3_64bits_reset(&state);
     while (at < end) {
-        const size_t size = dgraft_min(end - at, STEP_BYTES);
+        const size_t size = dgraft_min_size(end - at, STEP_BYTES);
         const uint8_t *bytes = dgraft_window_view(&scan->window, at, size, &error);
         if (bytes == NULL) {
             return error != 0 ? error : -EIO;
@@ -361,7 +361,7 @@ static uint32_t walk_commands(const struct dgraft_window *window, uint64_t *at, 
         return 0;
     }
     const uint64_t held = window->size - begin;
-    const size_t size = dgraft_min(held, end - *at);
+    const size_t size = dgraft_min_size(held, end - *at);
     size_t passed = 0;
     const uint32_t commands = dgraft_record_pass_covered(window->bytes + begin, size, (uint32_t)count, last, &passed);
     *at += passed;

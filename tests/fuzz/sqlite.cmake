@@ -1,4 +1,4 @@
-find_package(SQLite3 REQUIRED)
+dgraft_find_sqlite(REQUIRED)
 set(sql_program "${PROJECT_SOURCE_DIR}/tools/sqlite/program")
 dgraft_fuzzer(sql_command INPUT_BYTES_MAX 1024 COVERS "commands of replicated SQLite: parsed, printed and applied"
               SOURCES targets/fuzz_sql_command.c "${sql_program}/sql_decode.c" RIG support/scratch_folder.c

@@ -69,6 +69,9 @@ string(REGEX REPLACE "/$" "" DGRAFT_PC_PREFIX "${DGRAFT_PC_PREFIX}")
 file(RELATIVE_PATH DGRAFT_PC_LIBDIR "${CMAKE_INSTALL_PREFIX}" "${CMAKE_INSTALL_FULL_LIBDIR}")
 file(RELATIVE_PATH DGRAFT_PC_INCLUDEDIR "${CMAKE_INSTALL_PREFIX}" "${CMAKE_INSTALL_FULL_INCLUDEDIR}")
 set(DGRAFT_PC_LIBS "-pthread")
+if(DGRAFT_ATOMIC)
+    string(APPEND DGRAFT_PC_LIBS " -latomic")
+endif()
 if(DGRAFT_BUS)
     # nng has no .pc file. --as-needed stays in effect: Go refuses --push-state, and CMake's pkg_check_modules would move
     # a closing --no-as-needed before the libraries.

@@ -17,7 +17,7 @@ uint64_t dgraft_fragments_stream_to(const struct dgraft_fragments *fragments, co
     uint64_t stream = 0;
     _Static_assert(sizeof stream == crypto_shorthash_BYTES, "the hash is the number");
     _Static_assert(sizeof fragments->stream_key == crypto_shorthash_KEYBYTES, "of this key");
-    const size_t size = dgraft_min(address->size, sizeof address->bytes);
+    const size_t size = dgraft_min_size(address->size, sizeof address->bytes);
     (void)crypto_shorthash((uint8_t *)&stream, address->bytes, size, fragments->stream_key);
 
     /* A lane is sealed with the key of its newest message, so clients, monitors and callers must not share one. */

@@ -252,7 +252,7 @@ static bool make_slot(struct dgraft_fragments *fragments, const struct newcomer 
 static bool make_space(struct dgraft_fragments *fragments, const struct newcomer *newcomer, size_t need_bytes)
 {
     const size_t all = fragments->options.incoming_bytes_max;
-    const size_t share = dgraft_max(all / 2, need_bytes); /* one message of a non-peer always fits */
+    const size_t share = dgraft_max_size(all / 2, need_bytes); /* one message of a non-peer always fits */
     if (need_bytes > all || !make_slot(fragments, newcomer)) {
         return false;
     }

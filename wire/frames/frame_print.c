@@ -16,7 +16,7 @@ struct line {
 __attribute__((format(printf, 2, 3))) static void add(struct line *line, const char *format, ...)
 {
     va_list arguments;
-    const size_t used = dgraft_min((size_t)line->length, line->capacity);
+    const size_t used = dgraft_min_size((size_t)line->length, line->capacity);
     va_start(arguments, format);
     const int more = vsnprintf(line->capacity > 0 ? line->text + used : NULL, line->capacity - used, format, arguments);
     va_end(arguments);

@@ -256,7 +256,7 @@ enum dgraft_status dgraft_members_parse_stored(const char *text, struct dgraft_m
     for (;;) {
         const size_t length = member_length(at);
         const size_t before = strspn(at, SPACES);
-        struct part part = {.text = at + before, .length = dgraft_sub_or_zero(length, before)};
+        struct part part = {.text = at + before, .length = dgraft_sub_or_zero_size(length, before)};
         part.why = why;
         part.why_bytes = why_bytes;
         while (part.length > 0 && strchr(SPACES, part.text[part.length - 1]) != NULL) {

@@ -3,13 +3,16 @@
 #ifndef DGRAFT_WIRE_CLOCK_H
 #define DGRAFT_WIRE_CLOCK_H
 
+#include "min_max.h"
 #include "time_units.h"
 
 #include <time.h>
 
+/* A time_t of 32 bits stops at its largest value, so that a distant deadline does not lie in the past. */
 static inline struct timespec timespec_of_ns(uint64_t time_ns)
 {
-    return (struct timespec){.tv_sec = (time_t)(time_ns / NS_PER_S), .tv_nsec = (long)(time_ns % NS_PER_S)};
+    const uint64_t seconds = dgraft_min(time_ns / NS_PER_S, sizeof(time_t) < 8 ? INT32_MAX : INT64_MAX);
+    return (struct timespec){.tv_sec = (time_t)seconds, .tv_nsec = (long)(time_ns % NS_PER_S)};
 }
 
 /* Returns 0 if there is no such clock. */

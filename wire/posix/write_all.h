@@ -41,7 +41,7 @@ static inline int write_all_pieces(struct write_sink sink, struct iovec *pieces,
         interruptions = 0;
         offset += (uint64_t)result;
         for (size_t left = (size_t)result; left > 0 && piece_count > 0;) {
-            const size_t taken = dgraft_min(left, pieces->iov_len);
+            const size_t taken = dgraft_min_size(left, pieces->iov_len);
             pieces->iov_base = (uint8_t *)pieces->iov_base + taken;
             pieces->iov_len -= taken;
             left -= taken;

@@ -14,7 +14,7 @@ extern unsigned int crc32_iscsi(unsigned char *buffer, int size, unsigned int st
 static uint32_t sum_long(uint32_t state, const uint8_t *at, size_t size)
 {
     while (size > 0) {
-        const size_t step = dgraft_min(size, CHUNK_BYTES);
+        const size_t step = dgraft_min_size(size, CHUNK_BYTES);
         state = crc32_iscsi((unsigned char *)(uintptr_t)at, (int)step, state);
         at += step;
         size -= step;

@@ -192,7 +192,7 @@ static void send_now(struct endpoint *endpoint, const struct dgraft_outgoing *ou
 
     struct dgraft_pieces pieces = {.items = outgoing->pieces, .count = outgoing->piece_count};
     do {
-        size_t size = dgraft_min(left, datagram);
+        size_t size = dgraft_min_size(left, datagram);
         dgraft_pieces_copy(&pieces, endpoint->gathered, size);
         send_to_all(endpoint, outgoing, endpoint->gathered, size);
         left -= size;

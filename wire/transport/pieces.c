@@ -27,7 +27,7 @@ struct iovec dgraft_pieces_next(struct dgraft_pieces *pieces, size_t bytes)
     assert(bytes > 0 && pieces->count > 0);
     const size_t left = pieces->items->iov_len - pieces->offset;
     const struct iovec view = {.iov_base = (uint8_t *)pieces->items->iov_base + pieces->offset,
-                               .iov_len = dgraft_min(left, bytes)};
+                               .iov_len = dgraft_min_size(left, bytes)};
     pieces->offset += view.iov_len;
     return view;
 }

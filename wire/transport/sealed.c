@@ -186,7 +186,7 @@ static enum dgraft_status sealed_send(struct dgraft_transport *transport, const 
                      dgraft_seal_peers_take_aes(&sealed->peers, sealed->inner, outgoing);
     enum dgraft_status status = DGRAFT_OK;
     do {
-        const size_t size = dgraft_min(left, unit);
+        const size_t size = dgraft_min_size(left, unit);
         if (size + DGRAFT_SEAL_BYTES > sealed->arena_bytes - sealed->arena_used) {
             sealed_flush(transport);
         }
@@ -502,7 +502,7 @@ enum dgraft_status dgraft_sealed_open(struct dgraft_transport *inner, const stru
     }
 
     struct sealed *sealed = calloc(1, sizeof *sealed);
-    const size_t arena_bytes = dgraft_max(dgraft_max(largest, inner->peer_bytes_max), ARENA_BYTES);
+    const size_t arena_bytes = dgraft_max_size(dgraft_max(largest, inner->peer_bytes_max), ARENA_BYTES);
     uint8_t *arena = sparse_malloc(arena_bytes);
     enum dgraft_status status = DGRAFT_STATUS_NO_MEMORY;
     if (sealed != NULL && arena != NULL) {

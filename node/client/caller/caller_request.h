@@ -12,6 +12,10 @@ _Static_assert(sizeof(void *) != 8 ||
                    (CALLER_RESULT_BYTES == 632 && offsetof(struct dgraft_replica_result, cause) == 611),
                "programs that were built with 0.5.0's header keep working");
 
+/* With 32 bits, the layout depends on whether a uint64_t is aligned at 8 bytes, as on ARM, or at 4, as on x86. */
+_Static_assert(sizeof(void *) != 4 || CALLER_RESULT_BYTES == (_Alignof(struct dgraft_replica_result) == 8 ? 620 : 616),
+               "programs that were built with 0.9.0's header keep working");
+
 const struct client_frontend *dgraft_client_caller_frontend(void);
 
 /* As dgraft_caller_open, on any host that has a scheduler. The host is retained until the caller is freed. */

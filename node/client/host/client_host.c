@@ -101,12 +101,6 @@ static void interrupt_wait(void *context, int descriptor)
     (void)eventfd_write(descriptor, 1);
 }
 
-static struct timespec time_after(clockid_t clock, dgraft_time_ns wait_ns)
-{
-    const dgraft_time_ns at_ns = clock_now_ns(clock) + wait_ns;
-    return (struct timespec){.tv_sec = (time_t)(at_ns / NS_PER_S), .tv_nsec = (long)(at_ns % NS_PER_S)};
-}
-
 static bool await_post(void *context, sem_t *woken, dgraft_time_ns wait_ns)
 {
     (void)context;
@@ -117,10 +111,10 @@ static bool await_post(void *context, sem_t *woken, dgraft_time_ns wait_ns)
     }
 
 #if defined(__GLIBC__) && __GLIBC__ * 100 + __GLIBC_MINOR__ >= 230
-    const struct timespec until = time_after(CLOCK_MONOTONIC, wait_ns);
+    const struct timespec until = clock_deadline(CLOCK_MONOTONIC, wait_ns);
     return sem_clockwait(woken, CLOCK_MONOTONIC, &until) == 0;
 #else
-    const struct timespec until = time_after(CLOCK_REALTIME, wait_ns);
+    const struct timespec until = clock_deadline(CLOCK_REALTIME, wait_ns);
     return sem_timedwait(woken, &until) == 0;
 #endif
 }

@@ -206,7 +206,7 @@ struct listing {
 static bool is_before(const struct kv_pair *pair, const struct listing *listing)
 {
     const size_t from_bytes = listing->request.value_bytes;
-    const int order = memcmp(pair->key, listing->from, dgraft_min(pair->key_bytes, from_bytes));
+    const int order = memcmp(pair->key, listing->from, dgraft_min_size(pair->key_bytes, from_bytes));
     return order < 0 || (order == 0 && pair->key_bytes < from_bytes);
 }
 

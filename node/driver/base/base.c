@@ -14,7 +14,7 @@
 size_t dgraft_base_chunk_bytes(const struct base *base)
 {
     const size_t fitting = base->options.cache_bytes_max / 4;
-    return fitting < ARENA_CHUNK_MIN ? ARENA_CHUNK_MIN : dgraft_min(ARENA_CHUNK_MAX, fitting);
+    return fitting < ARENA_CHUNK_MIN ? ARENA_CHUNK_MIN : dgraft_min_size(ARENA_CHUNK_MAX, fitting);
 }
 
 /* Peers ignore messages with a number that they have already seen, so each start needs other numbers. */

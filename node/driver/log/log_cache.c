@@ -260,5 +260,5 @@ struct log_cache_run dgraft_pieces_add_run(struct pieces *pieces, const struct l
         }
         run.bytes = bytes;
     }
-    return dgraft_pieces_add(pieces, head->record, run.bytes) ? run : (struct log_cache_run){0};
+    return dgraft_pieces_add(pieces, head->record, dgraft_size_or_max(run.bytes)) ? run : (struct log_cache_run){0};
 }

@@ -30,7 +30,7 @@ void dgraft_log_note_append(struct log *log, const struct dgraft_frame *frame)
     const struct dgraft_transport *transport = log->base->options.transport;
     size_t full_bytes = dgraft_transport_peer_bytes(transport);
     if (frame->frame_bytes > full_bytes) {
-        full_bytes = dgraft_max(full_bytes, dgraft_burst_full_bytes(transport));
+        full_bytes = dgraft_max_size(full_bytes, dgraft_burst_full_bytes(transport));
     }
 
     const size_t room = full_bytes - DGRAFT_FRAME_HEAD_MAX;

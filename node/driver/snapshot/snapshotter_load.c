@@ -67,7 +67,7 @@ static enum dgraft_status not_loaded(const struct snapshotter *snapshotter, cons
     }
     if (step == LOADER_NO_MEMORY || step == LOADER_MACHINE_MEMORY) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "no memory for the snapshot at index %llu", index);
-        dgraft_why_remedy(why, "; ", "give this process more memory, and start it again");
+        dgraft_why_remedy(why, "; ", dgraft_loader_memory_remedy(loader));
         return DGRAFT_STATUS_NO_MEMORY;
     }
     if (step == LOADER_TOO_OLD) {

@@ -73,7 +73,7 @@ static bool take_bytes(void *context, const uint8_t *bytes, size_t size)
             continue;
         }
         const size_t room = SNAPSHOT_SLICE_BYTES - buffer->size;
-        const size_t part = dgraft_min(size, room);
+        const size_t part = dgraft_min_size(size, room);
         (void)dgraft_snapshot_write(buffer, bytes, part); /* sets `failed` */
         bytes += part;
         size -= part;

@@ -146,7 +146,7 @@ enum dgraft_status dgraft_backup_stream_read(struct snapshotter *snapshotter, st
         if (!fill_buffer(snapshotter, piece->size)) {
             return DGRAFT_STATUS_IO;
         }
-        piece->size = dgraft_min(buffer->size - at, piece->size);
+        piece->size = dgraft_min_size(buffer->size - at, piece->size);
         if (piece->size > 0) {
             memcpy(piece->bytes, buffer->bytes + at, piece->size);
         }

@@ -23,7 +23,7 @@ struct sized_pair {
 
 static size_t common_bytes(struct sized_pair pair)
 {
-    return dgraft_min(pair.their_bytes, pair.own_bytes);
+    return dgraft_min_size(pair.their_bytes, pair.own_bytes);
 }
 
 static bool is_shared(struct sized_pair pair)

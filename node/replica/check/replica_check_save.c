@@ -88,7 +88,7 @@ static bool buffer_bytes(void *context, const uint8_t *bytes, size_t size)
     struct save_buffer *buffer = context;
     for (size_t done = 0; done < size;) {
         const size_t room = BUFFER_BYTES - buffer->used;
-        const size_t piece = dgraft_min(size - done, room);
+        const size_t piece = dgraft_min_size(size - done, room);
         memcpy(buffer->bytes + buffer->used, bytes + done, piece);
         buffer->used += piece;
         done += piece;
@@ -109,7 +109,7 @@ struct check_saved dgraft_check_save(const struct check *check, size_t point, vo
         call_save(check, point, view, (struct dgraft_snapshot_writer){.pass_on = buffer_bytes, .context = buffer});
     write_buffer(buffer);
     free(buffer);
-    saved.size = (size_t)(check->shared->file_bytes - saved.offset);
+    saved.size = dgraft_size_or_max(check->shared->file_bytes - saved.offset);
     return saved;
 }
 

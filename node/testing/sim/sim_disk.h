@@ -41,7 +41,7 @@ struct sim_inode {
     uint8_t *now;   /* what a reader sees */
     uint8_t *disk;  /* what the disk holds */
     uint8_t *dirty; /* one for each sector of 512 bytes */
-    uint64_t capacity;
+    size_t capacity;
     uint64_t now_size;
     uint64_t disk_size;
     uint64_t dirty_begin; /* range written since the last sync; begin >= end: none */

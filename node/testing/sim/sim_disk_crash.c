@@ -12,7 +12,8 @@ enum survival { SURVIVES_NOTHING, SURVIVES_ALL, SURVIVES_SOME, SURVIVES_FRONT };
 
 static bool block_dirty(const struct sim_inode *inode, uint64_t begin, uint64_t end)
 {
-    return memchr(inode->dirty + begin / SIM_SECTOR_BYTES, 1, (end - begin) / SIM_SECTOR_BYTES) != NULL;
+    return memchr(inode->dirty + begin / SIM_SECTOR_BYTES, 1, dgraft_size_or_max((end - begin) / SIM_SECTOR_BYTES)) !=
+           NULL;
 }
 
 /* Decides which changed blocks reached the disk. */
@@ -33,7 +34,7 @@ static void tear_file(struct sim_disk *disk, struct sim_inode *inode)
                           (survival == SURVIVES_SOME && sim_random_chance(&disk->random, SIM_PERCENT(50))) ||
                           (survival == SURVIVES_FRONT && end <= front);
         if (keep) {
-            memcpy(inode->disk + begin, inode->now + begin, end - begin);
+            memcpy(inode->disk + begin, inode->now + begin, dgraft_size_or_max(end - begin));
             kept++;
         } else {
             lost++;
@@ -142,7 +143,7 @@ void dgraft_sim_disk_power_on(struct sim_disk *disk)
         if (inode->dirty_begin < inode->dirty_end || inode->now_size != inode->disk_size) {
             tear_file(disk, inode);
         }
-        memset(inode->disk + inode->disk_size, 0, inode->capacity - inode->disk_size);
+        memset(inode->disk + inode->disk_size, 0, dgraft_size_or_max(inode->capacity - inode->disk_size));
         memcpy(inode->now, inode->disk, inode->capacity);
         inode->now_size = inode->disk_size;
         memset(inode->dirty, 0, inode->capacity / SIM_SECTOR_BYTES);

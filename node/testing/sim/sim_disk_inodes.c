@@ -71,8 +71,11 @@ bool dgraft_sim_inode_reserve(struct sim_inode *inode, uint64_t size)
     if (size <= inode->capacity) {
         return true;
     }
+    if (size > SIZE_MAX / 2) {
+        return false;
+    }
 
-    uint64_t capacity = inode->capacity == 0 ? 8192 : inode->capacity;
+    size_t capacity = inode->capacity == 0 ? 8192 : inode->capacity;
     while (capacity < size) {
         capacity *= 2;
     }

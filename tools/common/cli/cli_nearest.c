@@ -39,9 +39,9 @@ static size_t count_edits(const char *from, size_t height, const char *to, size_
         edits[y][0] = y;
         for (size_t x = 1; x <= width; x++) {
             const size_t replaced = edits[y - 1][x - 1] + (same(from[y - 1], to[x - 1]) ? 0 : 1);
-            edits[y][x] = dgraft_min(replaced, dgraft_min(edits[y - 1][x], edits[y][x - 1]) + 1);
+            edits[y][x] = dgraft_min_size(replaced, dgraft_min(edits[y - 1][x], edits[y][x - 1]) + 1);
             if (y > 1 && x > 1 && same(from[y - 1], to[x - 2]) && same(from[y - 2], to[x - 1])) {
-                edits[y][x] = dgraft_min(edits[y][x], edits[y - 2][x - 2] + 1);
+                edits[y][x] = dgraft_min_size(edits[y][x], edits[y - 2][x - 2] + 1);
             }
         }
     }
@@ -54,11 +54,11 @@ static size_t distance(const char *word, const char *name)
     if (name == NULL || strlen(word) > WORD_BYTES_MAX || strlen(name) > WORD_BYTES_MAX) {
         return UNLIKE;
     }
-    const size_t shorter = dgraft_min(strlen(word), strlen(name));
+    const size_t shorter = dgraft_min_size(strlen(word), strlen(name));
     const size_t edits = count_edits(word, strlen(word), name, strlen(name));
     const bool part = (shorter >= 2 && dgraft_same_letters_within(word, name, shorter)) ||
                       (shorter >= 4 && (contains(name, word) || contains(word, name)));
-    return dgraft_min(edits <= dgraft_min((shorter + 1) / 3, 3) ? 2 * edits : UNLIKE, part ? 3 : UNLIKE);
+    return dgraft_min_size(edits <= dgraft_min((shorter + 1) / 3, 3) ? 2 * edits : UNLIKE, part ? 3 : UNLIKE);
 }
 
 const char *cli_nearest(const char *word, const char *const *names, size_t count, const char *prefix,
@@ -68,7 +68,7 @@ const char *cli_nearest(const char *word, const char *const *names, size_t count
     size_t used = 0;
     text[0] = '\0';
     for (size_t i = 0; i < count; i++) {
-        nearest = dgraft_min(nearest, distance(word, names[i]));
+        nearest = dgraft_min_size(nearest, distance(word, names[i]));
     }
 
     for (size_t i = 0, shown = 0; i < count && nearest != UNLIKE && shown < SHOWN_MAX; i++) {

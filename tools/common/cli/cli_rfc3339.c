@@ -2,6 +2,7 @@
 
 #include "time_units.h"
 
+#include <stdbool.h>
 #include <stdio.h>
 #include <time.h>
 
@@ -11,7 +12,8 @@ char *cli_rfc3339(uint64_t wall_clock_ns, char text[CLI_RFC3339_BYTES])
 {
     const time_t seconds = (time_t)(wall_clock_ns / NS_PER_S);
     struct tm utc;
-    if (wall_clock_ns == 0 || gmtime_r(&seconds, &utc) == NULL ||
+    const bool fits = (uint64_t)seconds == wall_clock_ns / NS_PER_S; /* a time_t of 32 bits ends in 2038 */
+    if (wall_clock_ns == 0 || !fits || gmtime_r(&seconds, &utc) == NULL ||
         strftime(text, SECONDS_BYTES, "%Y-%m-%dT%H:%M:%S", &utc) == 0) {
         (void)snprintf(text, CLI_RFC3339_BYTES, "-");
         return text;

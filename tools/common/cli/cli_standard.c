@@ -18,7 +18,7 @@ static ssize_t write_escaped(void *cookie, const char *bytes, size_t size)
     char text[4 * PIECE_BYTES + 8];
     (void)cookie;
     for (size_t at = 0; at < size; at += PIECE_BYTES) {
-        const size_t length = cli_escape_lines(bytes + at, dgraft_min(size - at, PIECE_BYTES), text);
+        const size_t length = cli_escape_lines(bytes + at, dgraft_min_size(size - at, PIECE_BYTES), text);
         if (!dgraft_write_all(STDERR_FILENO, text, length)) {
             return 0;
         }

@@ -248,8 +248,9 @@ static bool find_seconds(const struct typed_time *typed, struct tm parts, int64_
     for (int summer = 0; summer < 2; summer++) {
         struct tm moved = parts;
         moved.tm_isdst = summer;
-        const int64_t second = typed->has_zone ? timegm(&moved) - typed->zone_s : mktime(&moved);
-        if (same_clock(&moved, &parts)) {
+        moved.tm_wday = -1; /* it stays so if the time does not fit into time_t */
+        const int64_t second = typed->has_zone ? (int64_t)timegm(&moved) - typed->zone_s : mktime(&moved);
+        if (moved.tm_wday >= 0 && same_clock(&moved, &parts)) {
             *first = second < *first ? second : *first;
             *last = second > *last ? second : *last;
         }

@@ -86,7 +86,7 @@ static bool grow(struct kv_array *array, size_t used)
 /* Unmaps the end of an array, down to `mapped` bytes or by UNMAPPED_BYTES_MAX. Returns false if that fails. */
 static bool shrink(struct kv_array *array, size_t mapped)
 {
-    const size_t size = dgraft_min(array->mapped - mapped, UNMAPPED_BYTES_MAX);
+    const size_t size = dgraft_min_size(array->mapped - mapped, UNMAPPED_BYTES_MAX);
     if (munmap(array->bytes + array->mapped - size, size) != 0) {
         return false;
     }

@@ -183,7 +183,7 @@ bool kv_load_piece(void *context, void *begun, const uint8_t *bytes, size_t size
     (void)context;
     while (size > 0 && loading->part_bytes > 0) {
         const size_t missing = loading->part_bytes - loading->held;
-        const size_t used = dgraft_min(missing, size);
+        const size_t used = dgraft_min_size(missing, size);
         const uint8_t *part = bytes;
         if (used < loading->part_bytes) { /* a part of it arrived earlier, or will arrive later */
             memcpy(loading->bytes + loading->held, bytes, used);

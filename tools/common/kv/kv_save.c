@@ -35,7 +35,7 @@ static bool reserve_records(struct saving *saving, uint64_t keys, uint64_t bytes
     const uint64_t most = bytes / KV_PART_BYTES_MIN + 1;
     const uint64_t parts = dgraft_min(keys, most);
     saving->record_count = (parts + KV_PARTS_EACH - 1) / KV_PARTS_EACH;
-    saving->records = calloc(saving->record_count + 1, KV_SNAPSHOT_CLIENT_BYTES);
+    saving->records = calloc(dgraft_size_or_max(saving->record_count + 1), KV_SNAPSHOT_CLIENT_BYTES);
     return saving->records != NULL;
 }
 

@@ -30,7 +30,7 @@ static const uint8_t *take_bytes(struct scan *scan, uint64_t size)
     const size_t held = scan->end - scan->begin;
     if (size > held) {
         const uint64_t left = scan->snapshot->size - scan->offset;
-        const size_t more = dgraft_min(left, scan->capacity - held);
+        const size_t more = dgraft_min_size(left, scan->capacity - held);
         memmove(scan->bytes, scan->bytes + scan->begin, held);
         if (size > held + more ||
             !dgraft_snapshot_contents_read(scan->fs, scan->file, scan->offset, scan->bytes + held, more)) {
@@ -113,7 +113,7 @@ uint32_t kv_scan(struct dgraft_fs *fs, const char *path, const struct dgraft_sna
 
     const uint64_t front = dgraft_snapshot_front_find(fs, scan.file).bytes;
     if (front > 0 && front <= snapshot->size && front <= SNAPSHOT_STATE_FRONT_MAX + SESSIONS_ENCODED_MAX) {
-        scan.capacity = dgraft_min(front + PIECE_BYTES, snapshot->size);
+        scan.capacity = dgraft_min_size(front + PIECE_BYTES, snapshot->size);
         scan.bytes = calloc(1, scan.capacity);
         scan.digest = XXH3_createState();
     }

@@ -145,7 +145,7 @@ static bool make_directory(const struct bench_arguments *arguments, char directo
         return refused("no directory can be made in ", why);
     }
 
-    *memory = about.f_type == TMPFS_MAGIC || about.f_type == RAMFS_MAGIC;
+    *memory = (uint32_t)about.f_type == TMPFS_MAGIC || (uint32_t)about.f_type == RAMFS_MAGIC;
     if (arguments->no_sync && !*memory) {
         (void)rmdir(directory);
         return refused("--no-sync wants a directory on a memory file system, as " BENCH_MEMORY_BASE ", not ",

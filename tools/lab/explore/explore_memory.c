@@ -1,5 +1,7 @@
 #include "explore_memory.h"
 
+#include "min_max.h"
+
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,14 +10,15 @@
 void *explore_memory_grow(struct explore_memory *memory, void *old, uint64_t count, uint64_t wanted, size_t size)
 {
     assert(wanted > count);
-    uint8_t *larger = count == 0 ? calloc(wanted, size) : realloc(old, wanted * size);
+    uint8_t *larger =
+        count == 0 ? calloc(dgraft_size_or_max(wanted), size) : realloc(old, dgraft_size_or_max(wanted * size));
     if (larger == NULL) {
         (void)fprintf(stderr, "raftctl explore: the system has no more memory than %llu MiB\n",
                       (unsigned long long)(memory->used_bytes >> 20));
         exit(EXIT_FAILURE);
     }
     if (count != 0) {
-        memset(larger + count * size, 0, (wanted - count) * size);
+        memset(larger + count * size, 0, dgraft_size_or_max((wanted - count) * size));
     }
 
     memory->used_bytes += (wanted - count) * size;

@@ -95,7 +95,7 @@ static uint32_t pack(const struct explore *explore, const struct explore_state *
         }
     }
 
-    assert(at - bytes <= EXPLORE_VISITED_BYTES_MAX);
+    assert((size_t)(at - bytes) <= EXPLORE_VISITED_BYTES_MAX);
     return (uint32_t)(at - bytes);
 }
 

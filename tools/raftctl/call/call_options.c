@@ -143,6 +143,6 @@ void call_print_bytes(const void *bytes, size_t size)
         (void)fwrite(bytes, 1, size, stdout);
         return;
     }
-    const size_t shown = dgraft_min(size, DGRAFT_CALLER_BYTES_MAX);
+    const size_t shown = dgraft_min_size(size, DGRAFT_CALLER_BYTES_MAX);
     (void)fwrite(text, 1, cli_escape_lines(bytes, shown, text), stdout);
 }

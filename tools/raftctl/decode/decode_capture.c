@@ -124,7 +124,7 @@ static bool read_packets(pcap_t *capture, void (*take)(void *context, const stru
         const enum packet_kind kind =
             before > header->caplen ? PACKET_OTHER : take_off_ip(bytes + before, header->caplen - before, &packet);
         if (kind == PACKET_UDP) {
-            packet.missing = dgraft_sub_or_zero(header->len, header->caplen);
+            packet.missing = dgraft_sub_or_zero_size(header->len, header->caplen);
             packets->taken++;
             take(context, &packet);
         }

@@ -6,6 +6,8 @@
  * length or to the beginning of the file hides the keys after it. */
 #include "format_snapshot.h"
 
+#include "min_max.h"
+
 #include <dgraft/inspect.h>
 #include <dgraft/record.h>
 #include <file_read.h>
@@ -89,7 +91,7 @@ static bool take_part(struct kv_items *items, const uint8_t *at, size_t left)
             return false;
         }
         at += 8 + size;
-        left -= 8 + size;
+        left -= dgraft_size_or_max(8 + size);
     }
     return true;
 }

@@ -137,7 +137,7 @@ static enum dgraft_save_step save_piece(void *context, void *saving, struct dgra
     struct spool *spool = context;
     uint8_t piece[PIECE_BYTES];
     const uint64_t left = spool->state_bytes - spool->saved_bytes;
-    const size_t size = dgraft_min(left, sizeof piece);
+    const size_t size = dgraft_min_size(left, sizeof piece);
     (void)saving;
     if (size > 0 && (!spool_read(spool, piece, size) || !dgraft_snapshot_write(writer, piece, size))) {
         return DGRAFT_SAVE_FAILED;

@@ -184,7 +184,7 @@ static ssize_t read_file(struct dgraft_fs *fs, int file, void *bytes, size_t siz
         return 0;
     }
 
-    size = dgraft_min(size, stored->size - offset);
+    size = dgraft_min_size(size, stored->size - offset);
     const ssize_t got = disk->ops->pread(disk, store.temporary, bytes, size, stored->offset + offset);
     if (got != 0) {
         return got;

@@ -62,7 +62,7 @@ static void hint_bytes(const uint8_t *bytes, size_t size, char *text, size_t tex
 {
     static const char digits[] = "0123456789abcdef";
     const size_t fitting = (text_bytes - 4) / 4;
-    size_t shown = dgraft_min(size, fitting);
+    size_t shown = dgraft_min_size(size, fitting);
     if (reads_as_text(bytes, shown, cli_escape(bytes, shown, text, text_bytes))) {
         if (shown < size) {
             (void)cli_escape(bytes, size, text, text_bytes);

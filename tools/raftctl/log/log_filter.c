@@ -39,17 +39,11 @@ unsigned log_kinds_parse(const char *text)
     return kinds;
 }
 
-static block load(const uint8_t *bytes)
-{
-    block loaded;
-    memcpy(&loaded, bytes, sizeof loaded);
-    return loaded;
-}
-
-static bool any(block hits)
+/* No function takes or returns a block by value: without SSE, 32-bit x86 has no convention for that. */
+static bool any(const block *hits)
 {
     uint64_t halves[2];
-    memcpy(halves, &hits, sizeof halves);
+    memcpy(halves, hits, sizeof halves);
     return (halves[0] | halves[1]) != 0;
 }
 
@@ -103,9 +97,15 @@ bool log_filter_finds(const struct log_filter *filter, const uint8_t *bytes, siz
         block hits = {0};
         for (size_t start = begin; start < end; start += sizeof(block)) {
             const uint8_t *at = bytes + dgraft_min(start, starts - sizeof(block));
-            hits |= (block)((load(at) == first) & (load(at + length / 2) == middle) & (load(at + length - 1) == last));
+            block begins;
+            block middles;
+            block ends;
+            memcpy(&begins, at, sizeof begins);
+            memcpy(&middles, at + length / 2, sizeof middles);
+            memcpy(&ends, at + length - 1, sizeof ends);
+            hits |= (block)((begins == first) & (middles == middle) & (ends == last));
         }
-        if (any(hits) && memmem(bytes + begin, end - begin + length - 1, text, length) != NULL) {
+        if (any(&hits) && memmem(bytes + begin, end - begin + length - 1, text, length) != NULL) {
             return true;
         }
     }

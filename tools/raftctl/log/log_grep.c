@@ -18,7 +18,7 @@ static size_t escape_length(const char *word)
 {
     const size_t x = word[0] == 'x' ? 1 : 0;
     const size_t digits = strspn(word + x, "0123456789abcdef");
-    return strspn(word, "ntr") > 0 ? 1 : x + dgraft_min(digits, 2);
+    return strspn(word, "ntr") > 0 ? 1 : x + dgraft_min_size(digits, 2);
 }
 
 struct log_filter log_grep_needle(const struct log_options *options)

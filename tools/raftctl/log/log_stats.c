@@ -77,7 +77,7 @@ LOG_INLINE uint64_t word_of(const uint64_t *words, size_t i, size_t size)
 LOG_INLINE struct group *find_group(struct log_stats *stats, const uint64_t *words, size_t size, uint8_t separated)
 {
     uint64_t hash = 0;
-    size = dgraft_min(size, stats->name_bytes_max[separated]);
+    size = dgraft_min_size(size, stats->name_bytes_max[separated]);
     for (size_t i = 0; 8 * i < size; i++) {
         hash = (hash ^ hash >> 32 ^ word_of(words, i, size)) * UINT64_C(0x9e3779b97f4a7c15);
     }
@@ -136,7 +136,7 @@ LOG_INLINE void add_key(struct log_stats *stats, const struct kv_command *comman
     const uint8_t *name = command->key + stats->filter->prefix_bytes;
     const size_t left = command->key_bytes - stats->filter->prefix_bytes;
     uint64_t words[NAME_BYTES / 8] = {0};
-    size_t size = dgraft_min(left, NAME_BYTES);
+    size_t size = dgraft_min_size(left, NAME_BYTES);
     uint8_t separated = 0;
 
     for (size_t at = 0; at < size; at += 8) {

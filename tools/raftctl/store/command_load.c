@@ -56,7 +56,7 @@ struct load {
     struct load_pair next; /* read from `import`, and waiting; payload NULL: none */
     struct load_progress progress;
     struct lane lanes[LANES];
-    size_t lane_bytes;    /* size of those under way */
+    uint64_t lane_bytes;  /* size of those under way */
     uint64_t interval_ns; /* between files */
     uint64_t next_ns;     /* when the next file may begin */
     bool ended;           /* do not read further files */
@@ -143,7 +143,7 @@ static bool payload_read(struct load *load, const struct load_entry *entry, uint
         return false;
     }
 
-    size_t expected = dgraft_min(entry->bytes, KV_VALUE_BYTES_MAX);
+    size_t expected = dgraft_min_size(entry->bytes, KV_VALUE_BYTES_MAX);
     enum value_file_result result = value_file_read(descriptor, entry->path, expected, payload, bytes);
     int error = errno;
     (void)close(descriptor);

@@ -30,7 +30,7 @@ enum value_file_result value_file_read(int descriptor, const char *key, size_t e
                                        size_t *payload_bytes)
 {
     size_t head = 8 + strlen(key);
-    size_t capacity = dgraft_min(expected, KV_VALUE_BYTES_MAX) + 1; /* one more byte shows the end */
+    size_t capacity = dgraft_min_size(expected, KV_VALUE_BYTES_MAX) + 1; /* one more byte shows the end */
     size_t got = 0;
     uint8_t *bytes = NULL;
 

@@ -43,7 +43,7 @@ static bool receive_bytes(struct visit *visit, void *bytes, size_t size)
             visit->begin = 0;
             visit->end = (size_t)got;
         }
-        part = dgraft_min(size - done, visit->end - visit->begin);
+        part = dgraft_min_size(size - done, visit->end - visit->begin);
         memcpy((uint8_t *)bytes + done, visit->input + visit->begin, part);
     }
     return true;

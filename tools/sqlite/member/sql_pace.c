@@ -18,12 +18,13 @@ size_t sql_pace_part_bytes(const struct sql_pace *pace, uint64_t now_ns)
     if (pace->part_bytes == 0) {
         return FIRST_PART_BYTES;
     }
-    return now_ns <= pace->measured_ns + TRUSTED_NS ? pace->part_bytes : dgraft_min(pace->part_bytes, FIRST_PART_BYTES);
+    return now_ns <= pace->measured_ns + TRUSTED_NS ? pace->part_bytes
+                                                    : dgraft_min_size(pace->part_bytes, FIRST_PART_BYTES);
 }
 
 size_t sql_pace_first_bytes(const struct sql_pace *pace, uint64_t now_ns)
 {
-    return dgraft_min(sql_pace_part_bytes(pace, now_ns), pace->is_slow ? FIRST_PART_BYTES : PART_BYTES_MAX);
+    return dgraft_min_size(sql_pace_part_bytes(pace, now_ns), pace->is_slow ? FIRST_PART_BYTES : PART_BYTES_MAX);
 }
 
 void sql_pace_note(struct sql_pace *pace, size_t bytes, uint64_t begin_ns, uint64_t end_ns)
@@ -38,7 +39,7 @@ void sql_pace_note(struct sql_pace *pace, size_t bytes, uint64_t begin_ns, uint6
 
     const uint64_t fitting = dgraft_min(bytes * (pace->base_ns + PART_NS) / took_ns, bytes * GROWTH_MAX);
     const uint64_t wanted = fitting + SQL_CHANGE_BYTES_MAX; /* a part ends when another change might not fit */
-    pace->part_bytes = dgraft_max(PART_BYTES_MIN, dgraft_min(wanted, PART_BYTES_MAX));
+    pace->part_bytes = dgraft_max_size(PART_BYTES_MIN, dgraft_min(wanted, PART_BYTES_MAX));
     pace->measured_ns = end_ns;
     pace->is_slow = took_ns > pace->base_ns + PART_NS / 8;
 }

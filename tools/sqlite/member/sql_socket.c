@@ -65,7 +65,7 @@ int sql_socket_connect(const char *directory)
 
 void sql_socket_limit(int socket, unsigned ms)
 {
-    const struct timeval limit = {ms / 1000, ms % 1000 * 1000};
+    const struct timeval limit = {(time_t)(ms / 1000), (suseconds_t)(ms % 1000 * 1000)};
     (void)setsockopt(socket, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
     (void)setsockopt(socket, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
 }

@@ -301,7 +301,7 @@ bool sql_stub_read(const char *path, struct sql_stub *stub, struct sql_why *why)
 static int overwrite(int file, const char text[SQL_STUB_BYTES_MAX], size_t size)
 {
     uint8_t lines[SQL_STUB_BYTES_MAX];
-    const size_t old_size = dgraft_min((uint64_t)lseek(file, 0, SEEK_END), sizeof lines);
+    const size_t old_size = dgraft_min_size((uint64_t)lseek(file, 0, SEEK_END), sizeof lines);
     int error = 0;
     if (old_size > 0 && old_size < size) {
         error = sql_write_at(file, old_size, memset(lines, '\n', sizeof lines), size - old_size);
@@ -310,7 +310,7 @@ static int overwrite(int file, const char text[SQL_STUB_BYTES_MAX], size_t size)
         }
     }
     if (error == 0) {
-        error = sql_write_at(file, 0, (const uint8_t *)text, dgraft_max(old_size, size));
+        error = sql_write_at(file, 0, (const uint8_t *)text, dgraft_max_size(old_size, size));
     }
     return error == 0 && (fsync(file) != 0 || (old_size > size && ftruncate(file, (off_t)size) != 0)) ? errno : error;
 }

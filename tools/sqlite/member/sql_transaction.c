@@ -178,8 +178,8 @@ int sql_transaction_commit(struct sql_transaction *transaction, struct sql_why *
         return code;
     }
 
-    const size_t room = dgraft_min((uint64_t)sql_block_count(transaction->written.size) * SQL_CHANGE_BYTES_MAX,
-                                   DGRAFT_REPLICA_COMMAND_BYTES_MAX - SQL_COMMAND_HEAD_BYTES);
+    const size_t room = dgraft_min_size((uint64_t)sql_block_count(transaction->written.size) * SQL_CHANGE_BYTES_MAX,
+                                        DGRAFT_REPLICA_COMMAND_BYTES_MAX - SQL_COMMAND_HEAD_BYTES);
     uint8_t *bytes = malloc(SQL_COMMAND_HEAD_BYTES + room);
     if (bytes == NULL || getrandom(&command.transaction, sizeof command.transaction, 0) < 0) {
         free(bytes);

@@ -26,7 +26,7 @@ static inline uint64_t sql_block_offset(uint32_t block)
 /* Returns how many of `size` bytes at `offset` are in the first block that they touch. */
 static inline size_t sql_block_part(uint64_t offset, uint64_t size)
 {
-    return dgraft_min(size, SQL_BLOCK_BYTES - offset % SQL_BLOCK_BYTES);
+    return dgraft_min_size(size, SQL_BLOCK_BYTES - offset % SQL_BLOCK_BYTES);
 }
 
 /* Returns the low half of the block's XXH3, exclusive-or that of a block of zeros. So a hole has the checksum 0. */

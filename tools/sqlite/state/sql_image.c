@@ -195,7 +195,8 @@ int sql_image_flush(struct sql_image *image)
     struct cache *cache = &image->cache;
     const uint64_t begin = cache->unwritten_begin;
     const uint64_t end = cache->unwritten_end;
-    const int error = sql_write_at(image->file, begin, cache->bytes + begin % sizeof cache->bytes, end - begin);
+    const int error =
+        sql_write_at(image->file, begin, cache->bytes + begin % sizeof cache->bytes, dgraft_size_or_max(end - begin));
     image->size = dgraft_max(image->size, end);
     cache->unwritten_begin = cache->unwritten_end = 0;
     if (error != 0) {
@@ -296,7 +297,7 @@ static int write_zeros(int file, uint64_t begin, uint64_t end)
     }
     int error = 0;
     for (; error == 0 && begin < end; begin += sizeof zeros) {
-        error = sql_write_at(file, begin, zeros, dgraft_min(sizeof zeros, end - begin));
+        error = sql_write_at(file, begin, zeros, dgraft_min_size(sizeof zeros, end - begin));
     }
     return error;
 }

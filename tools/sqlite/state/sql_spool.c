@@ -135,7 +135,7 @@ static int write_to_file(struct spool_file *file, uint64_t offset, const uint8_t
 static bool grow_memory(struct sql_spool *spool, uint64_t size)
 {
     if (dgraft_min(size, SQL_SPOOL_MEMORY_BYTES) > spool->memory_bytes) {
-        const size_t bytes = dgraft_min(2 * size + 2 * SQL_BLOCK_BYTES, SQL_SPOOL_MEMORY_BYTES);
+        const size_t bytes = dgraft_min_size(2 * size + 2 * SQL_BLOCK_BYTES, SQL_SPOOL_MEMORY_BYTES);
         uint8_t *memory = realloc(spool->memory, bytes);
         if (memory == NULL) {
             return false;
@@ -152,7 +152,8 @@ int sql_spool_write(struct sql_spool *spool, uint64_t offset, const uint8_t *byt
         return ENOMEM;
     }
     if (spool->size < dgraft_min(offset, SQL_SPOOL_MEMORY_BYTES)) {
-        memset(spool->memory + spool->size, 0, dgraft_min(offset, SQL_SPOOL_MEMORY_BYTES) - spool->size);
+        memset(spool->memory + spool->size, 0,
+               dgraft_sub_or_zero_size(dgraft_min(offset, SQL_SPOOL_MEMORY_BYTES), spool->size));
     }
 
     for (size_t part; size > 0; offset += part, bytes += part, size -= part) {

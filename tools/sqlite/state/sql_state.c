@@ -73,7 +73,7 @@ static int write_commit(struct sql_state *state, const struct sql_command *comma
     int error = 0;
     for (uint64_t at = 0; error == 0 && at < command->staged_bytes; at += used) {
         uint8_t piece[PIECE_BYTES];
-        const size_t size = dgraft_min(sizeof piece, command->staged_bytes - at);
+        const size_t size = dgraft_min_size(sizeof piece, command->staged_bytes - at);
         error = read_staged(state->staged, at, piece, size);
         if (error == 0) {
             error = write_changes(state->image, piece, size, &used);
@@ -164,7 +164,7 @@ int sql_state_load(struct sql_state *state, enum sql_contents contents, struct s
     int error = load_ledger(&state->ledger, stream);
     for (uint64_t at = 0; error == 0 && at < state->ledger.staged_bytes; at += PIECE_BYTES) {
         uint8_t piece[PIECE_BYTES];
-        const size_t size = dgraft_min(sizeof piece, state->ledger.staged_bytes - at);
+        const size_t size = dgraft_min_size(sizeof piece, state->ledger.staged_bytes - at);
         error = stream.transfer(stream.context, piece, size);
         if (error == 0) {
             error = stage_changes(state->directory, &state->staged, piece, size);
@@ -186,13 +186,13 @@ int sql_state_peek(struct sql_stream stream, struct sql_peek *peek)
     *peek = (struct sql_peek){.staged_bytes = 0};
     int error = load_ledger(&peek->ledger, stream);
     const uint64_t staged = error == 0 ? peek->ledger.staged_bytes : 0;
-    peek->staged_bytes = dgraft_min(sizeof peek->staged, staged);
+    peek->staged_bytes = dgraft_min_size(sizeof peek->staged, staged);
     if (staged != 0) {
         error = stream.transfer(stream.context, peek->staged, peek->staged_bytes);
     }
 
     for (uint64_t at = peek->staged_bytes; error == 0 && at < staged; at += sizeof skipped) {
-        error = stream.transfer(stream.context, skipped, dgraft_min(sizeof skipped, staged - at));
+        error = stream.transfer(stream.context, skipped, dgraft_min_size(sizeof skipped, staged - at));
     }
 
     if (error != 0 || peek->ledger.file_bytes == 0) {
@@ -246,7 +246,7 @@ int sql_frozen_save(struct sql_frozen *frozen, enum sql_contents contents, struc
     sql_ledger_encode(&frozen->ledger, head);
     int error = stream.transfer(stream.context, piece, 8 + SQL_LEDGER_BYTES);
     for (uint64_t at = 0; error == 0 && at < frozen->ledger.staged_bytes; at += sizeof piece) {
-        const size_t size = dgraft_min(sizeof piece, frozen->ledger.staged_bytes - at);
+        const size_t size = dgraft_min_size(sizeof piece, frozen->ledger.staged_bytes - at);
         error = read_staged(frozen->staged, at, piece, size);
         if (error == 0) {
             error = stream.transfer(stream.context, piece, size);

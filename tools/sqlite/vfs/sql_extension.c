@@ -49,7 +49,7 @@ static void log_line(int code, const char *line)
     }
     for (size_t left = strlen(line), part; left > 0; line += part, left -= part) {
         const char *space = left > LINE_BYTES_MAX ? memrchr(line + 1, ' ', LINE_BYTES_MAX) : NULL;
-        part = space != NULL ? (size_t)(space - line) : dgraft_min(left, LINE_BYTES_MAX);
+        part = space != NULL ? (size_t)(space - line) : dgraft_min_size(left, LINE_BYTES_MAX);
         sqlite3_api->log(code, "dgraft: %.*s", (int)part, line);
     }
 }

@@ -108,7 +108,7 @@ static int read_file(sqlite3_file *base, void *bytes, int amount, sqlite3_int64 
 {
     struct sql_file *file = file_of(base);
     const uint64_t offset = (uint64_t)at;
-    const size_t size = dgraft_min((size_t)amount, dgraft_sub_or_zero(file->size, offset));
+    const size_t size = dgraft_min_size((size_t)amount, dgraft_sub_or_zero(file->size, offset));
     int code = SQLITE_OK;
     if (file->phase == PHASE_UNKNOWN) {
         return SQL_UNKNOWN;

@@ -9,7 +9,7 @@
 
 static struct sql_spool *spool_of(sqlite3_file *base)
 {
-    return &((struct sql_journal *)base)->spool;
+    return &((struct sql_journal *)(void *)base)->spool;
 }
 
 static int report_error(const struct sql_spool *spool, int error)
@@ -28,14 +28,14 @@ static int report_error(const struct sql_spool *spool, int error)
 static int close_journal(sqlite3_file *base)
 {
     sql_spool_clear(spool_of(base));
-    free(((struct sql_journal *)base)->directory);
+    free(((struct sql_journal *)(void *)base)->directory);
     return SQLITE_OK;
 }
 
 static int read_journal(sqlite3_file *base, void *bytes, int amount, sqlite3_int64 at)
 {
     const struct sql_spool *spool = spool_of(base);
-    const size_t size = dgraft_min((size_t)amount, dgraft_sub_or_zero(spool->size, (uint64_t)at));
+    const size_t size = dgraft_min_size((size_t)amount, dgraft_sub_or_zero(spool->size, (uint64_t)at));
     const int code = report_error(spool, sql_spool_read(spool, (uint64_t)at, bytes, size));
     memset((uint8_t *)bytes + size, 0, (size_t)amount - size);
     return code == SQLITE_OK && size < (size_t)amount ? SQLITE_IOERR_SHORT_READ : code;

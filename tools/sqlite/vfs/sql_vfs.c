@@ -32,7 +32,7 @@ static enum file_kind find_kind(const char *name, sqlite3_file *scratch, int fla
         return S_ISREG(found.st_mode) ? KIND_EMPTY : KIND_OTHER;
     }
 
-    const size_t size = dgraft_min((uint64_t)found.st_size, sizeof bytes);
+    const size_t size = dgraft_min_size((uint64_t)found.st_size, sizeof bytes);
     int code = system_vfs->xOpen(system_vfs, name, scratch,
                                  SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_READONLY | (flags & SQLITE_OPEN_URI), NULL);
     if (code == SQLITE_OK) {
@@ -291,7 +291,7 @@ static int open_file(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int
     if (out_flags != NULL) {
         *out_flags = flags;
     }
-    return sql_journal_open((struct sql_journal *)file, name);
+    return sql_journal_open((struct sql_journal *)(void *)file, name);
 }
 
 static int delete_file(sqlite3_vfs *vfs, const char *name, int syncs)

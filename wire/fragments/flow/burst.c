@@ -31,7 +31,7 @@ static size_t datagram_bytes(const struct dgraft_transport *transport)
 size_t dgraft_burst_full_bytes(const struct dgraft_transport *transport)
 {
     const size_t datagram = datagram_bytes(transport);
-    const size_t count = dgraft_min(MESSAGE_BYTES_MAX / (datagram + DGRAFT_SEAL_BYTES), SEGMENTS_MAX);
+    const size_t count = dgraft_min_size(MESSAGE_BYTES_MAX / (datagram + DGRAFT_SEAL_BYTES), SEGMENTS_MAX);
     if (transport->on_way_max != 0 || count < SEGMENTS_MIN) {
         return 0;
     }

@@ -28,8 +28,8 @@ static uint64_t horizon_us(const struct dgraft_delivery *delivery)
 
 struct dgraft_delivery_bounds dgraft_delivery_bounds_for(dgraft_time_ns delay_ns, uint32_t paths)
 {
-    const size_t bytes = dgraft_min((delay_ns != 0 ? delay_ns : HORIZON_NS) / SLOWEST_NS_A_BYTE, WINDOW_BYTES_MAX);
-    return (struct dgraft_delivery_bounds){.first_bytes = bytes / dgraft_max(paths, 1),
+    const size_t bytes = dgraft_min_size((delay_ns != 0 ? delay_ns : HORIZON_NS) / SLOWEST_NS_A_BYTE, WINDOW_BYTES_MAX);
+    return (struct dgraft_delivery_bounds){.first_bytes = bytes / dgraft_max_size(paths, 1),
                                            .burst_bytes = delay_ns != 0 && bytes < BUCKET_BYTES ? BUCKET_BYTES : 0};
 }
 
@@ -58,7 +58,7 @@ size_t dgraft_delivery_window(const struct dgraft_delivery *delivery, const stru
     const dgraft_time_ns trips_ns = gain == DGRAFT_DELIVERY_GROWING ? 6 * base_of(delivery) : base_of(delivery) / 2 * 3;
     const uint64_t counted = delivery->recent_bytes - dgraft_min(delivery->recent_bytes, bounds->burst_bytes) / 4 * 3;
     const uint64_t bytes = counted * ((trips_ns + QUEUE_NS) / NS_PER_US) / horizon_us(delivery);
-    return dgraft_min(bounds->first_bytes + bytes, WINDOW_BYTES_MAX);
+    return dgraft_min_size(bounds->first_bytes + bytes, WINDOW_BYTES_MAX);
 }
 
 uint64_t dgraft_delivery_rate(const struct dgraft_delivery *delivery)

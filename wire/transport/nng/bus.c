@@ -387,8 +387,8 @@ static enum dgraft_status bus_send(struct dgraft_transport *transport, const str
 
     bus->asked |= outgoing->to;
     struct dgraft_pieces pieces = {.items = outgoing->pieces, .count = outgoing->piece_count};
-    while (left > 0 && send_message(bus, &pieces, dgraft_min(left, unit))) {
-        left -= dgraft_min(left, unit);
+    while (left > 0 && send_message(bus, &pieces, dgraft_min_size(left, unit))) {
+        left -= dgraft_min_size(left, unit);
     }
     return DGRAFT_OK;
 }

@@ -156,7 +156,7 @@ static bool make_room(struct tcp_links *links, struct tcp_link *link, size_t byt
         link->queue_end = queued;
     }
 
-    const size_t capacity = dgraft_min(dgraft_max(2 * (queued + bytes), SMALL_QUEUE_BYTES), QUEUE_BYTES_MAX);
+    const size_t capacity = dgraft_min_size(dgraft_max(2 * (queued + bytes), SMALL_QUEUE_BYTES), QUEUE_BYTES_MAX);
     const bool may_grow = capacity == SMALL_QUEUE_BYTES || links->queue_bytes + capacity <= ALL_QUEUES_BYTES_MAX;
     uint8_t *grown = may_grow && capacity > link->queue_capacity ? realloc(link->queue, capacity) : NULL;
     if (grown != NULL) {
@@ -178,7 +178,7 @@ void dgraft_tcp_link_send(struct tcp_links *links, struct tcp_link *link, dgraft
     }
 
     do {
-        const size_t size = outgoing->segment_bytes != 0 ? dgraft_min(outgoing->segment_bytes, left) : left;
+        const size_t size = outgoing->segment_bytes != 0 ? dgraft_min_size(outgoing->segment_bytes, left) : left;
         if (!make_room(links, link, tcp_item_bytes(size))) {
             links->stats.send_failures++;
             return;

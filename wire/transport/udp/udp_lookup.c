@@ -214,7 +214,7 @@ enum dgraft_status dgraft_udp_resolve_all(const char *text, struct dgraft_addres
         status = look_up(text, AF_UNSPEC, 0, DGRAFT_UDP_PORT_GIVEN, &found, why, why_bytes);
     }
     add_own_ipv6(text, &found);
-    *count = dgraft_min(found.count, *count);
+    *count = dgraft_min_size(found.count, *count);
     memcpy(out, found.of, *count * sizeof *out);
     return status == DGRAFT_STATUS_UNSUPPORTED ? DGRAFT_STATUS_NOT_FOUND : status;
 }

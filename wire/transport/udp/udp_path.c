@@ -83,7 +83,7 @@ static size_t route_bytes(const struct dgraft_udp *udp, const struct dgraft_addr
     }
 
     const size_t bytes = (size_t)mtu > head + ROUTE_BYTES_MIN ? (size_t)mtu - head : ROUTE_BYTES_MIN;
-    return dgraft_min(bytes, UDP_DATAGRAM_BYTES_MAX);
+    return dgraft_min_size(bytes, UDP_DATAGRAM_BYTES_MAX);
 }
 
 /* Uses the smallest size over all peers, because a message to several peers is encoded once. */
@@ -304,7 +304,7 @@ void dgraft_udp_paths_probe(struct dgraft_udp *udp)
         const size_t route = route_bytes(udp, &udp->peers[id - 1]);
         path->asked = here && udp->follows_paths ? route : 0;
         if (route != 0) {
-            path->bytes = dgraft_min(route, path->bytes);
+            path->bytes = dgraft_min_size(route, path->bytes);
         }
         probe(udp, id, UDP_PROBE_BYTES);
         if (path->asked != 0) {

@@ -221,7 +221,7 @@ static bool hand_out(struct dgraft_udp *udp, struct dgraft_datagram *out)
     struct dgraft_udp_inbox *in = &udp->in;
     struct dgraft_udp_arrival *arrival = &in->arrivals[in->first];
     size_t left = arrival->size - arrival->offset;
-    size_t size = dgraft_min(left, arrival->segment_bytes);
+    size_t size = dgraft_min_size(left, arrival->segment_bytes);
 
     *out = (struct dgraft_datagram){.bytes = arrival->buffer->bytes + arrival->offset,
                                     .size = size,

@@ -183,7 +183,7 @@ static void send_plainly(struct dgraft_udp *udp, unsigned at)
 
     for (; left > 0 && count < UDP_SEGMENTS_MAX; count++) {
         const size_t first = used;
-        sizes[count] = dgraft_min(left, width);
+        sizes[count] = dgraft_min_size(left, width);
         for (size_t rest = sizes[count]; rest > 0; rest -= vectors[used++].iov_len) {
             vectors[used] = dgraft_pieces_next(&pieces, rest);
         }
@@ -457,7 +457,7 @@ enum dgraft_status dgraft_udp_send(struct dgraft_transport *transport, const str
     const bool copies = !retained && left < UDP_DIRECT_BYTES;
     struct dgraft_pieces pieces = {.items = outgoing->pieces, .count = outgoing->piece_count};
     do {
-        const size_t size = dgraft_min(left, datagram);
+        const size_t size = dgraft_min_size(left, datagram);
         end_batch_for(udp, outgoing);
         queue(udp, &pieces, size, copies, &list);
         left -= size;

@@ -144,13 +144,13 @@ static bool lead_send(struct floor_leader *leader, size_t bytes)
     uint16_t segment = (uint16_t)width;
     unsigned count = 0;
 
-    segments = dgraft_min(segments, FLOOR_SEGMENTS_MAX);
+    segments = dgraft_min_size(segments, FLOOR_SEGMENTS_MAX);
     control.header.cmsg_level = IPPROTO_UDP;
     control.header.cmsg_type = UDP_SEGMENT;
     control.header.cmsg_len = CMSG_LEN(sizeof segment);
     memcpy(CMSG_DATA(&control.header), &segment, sizeof segment);
     for (size_t at = 0; at < bytes;) {
-        size_t part = dgraft_min(bytes - at, segments * width);
+        size_t part = dgraft_min_size(bytes - at, segments * width);
         for (unsigned to = 0; to < leader->follower_count; to++, count++) {
             parts[count] = (struct iovec){.iov_base = leader->batch + at, .iov_len = part};
             messages[count] = (struct mmsghdr){.msg_hdr = {.msg_name = &leader->followers[to],

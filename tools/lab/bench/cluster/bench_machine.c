@@ -26,7 +26,7 @@ static enum dgraft_save_step save_piece(void *context, void *saving, struct dgra
     static const uint8_t piece[PIECE_BYTES] = {1};
     struct bench_machine *machine = context;
     const uint64_t left = machine->state_bytes - machine->saved_bytes;
-    const size_t bytes = dgraft_min(left, PIECE_BYTES);
+    const size_t bytes = dgraft_min_size(left, PIECE_BYTES);
     (void)saving;
     if (!dgraft_snapshot_write(writer, piece, bytes)) {
         return DGRAFT_SAVE_FAILED;

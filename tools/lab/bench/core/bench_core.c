@@ -141,7 +141,7 @@ static const uint8_t *encode(struct bench_cores *cores, const struct dgraft_acti
     if (message->type == DGRAFT_MESSAGE_APPEND && message->u.append.count > 0) {
         size_t first = (message->u.append.prev.index + 1) % LOG_SLOTS;
         size_t count = message->u.append.count;
-        size_t before = dgraft_min(count, LOG_SLOTS - first);
+        size_t before = dgraft_min_size(count, LOG_SLOTS - first);
         tail[0] = (struct iovec){cores->records + first * cores->record_bytes, before * cores->record_bytes};
         tail[1] = (struct iovec){cores->records, (count - before) * cores->record_bytes};
         tail_count = count > before ? 2 : 1;

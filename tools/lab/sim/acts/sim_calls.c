@@ -1,6 +1,8 @@
 /* A program that submits, retries and reads with short and long timeouts (sim_calls.h). */
 #include "sim_calls.h"
 
+#include "min_max.h"
+
 #include <assert.h>
 #include <stdlib.h>
 
@@ -345,7 +347,7 @@ bool sim_calls_check(struct sim_run *run)
         return true;
     }
 
-    dgraft_index *effects = calloc(run->operation_count + 1, sizeof *effects); /* by operation */
+    dgraft_index *effects = calloc(dgraft_size_or_max(run->operation_count + 1), sizeof *effects); /* by operation */
     if (effects == NULL) {
         return sim_check_fail(&run->check, "out of memory");
     }

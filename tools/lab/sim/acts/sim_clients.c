@@ -1,4 +1,5 @@
 /* Clients that propose and read, and the history of their answers. */
+#include "min_max.h"
 #include "sim_linear.h"
 #include "sim_run.h"
 
@@ -13,7 +14,9 @@ struct sim_operation *sim_operation_new(struct sim_run *run, struct sim_node *no
     if (run->operation_count + 1 >= run->operation_capacity) {
         const uint64_t capacity = run->operation_capacity == 0 ? 256 : run->operation_capacity * 2;
         struct sim_operation **larger =
-            capacity > OPERATIONS_MAX ? NULL : realloc(run->operations, capacity * sizeof(struct sim_operation *));
+            capacity > OPERATIONS_MAX
+                ? NULL
+                : realloc(run->operations, dgraft_size_or_max(capacity * sizeof(struct sim_operation *)));
         if (larger == NULL) {
             return NULL;
         }
@@ -311,7 +314,7 @@ static size_t history_of(const struct sim_run *run, uint32_t key, struct sim_lin
 
 bool sim_history_check(struct sim_run *run)
 {
-    struct sim_linear_operation *history = calloc(run->operation_count + 1, sizeof *history);
+    struct sim_linear_operation *history = calloc(dgraft_size_or_max(run->operation_count + 1), sizeof *history);
     bool good = history != NULL;
 
     for (uint32_t key = 0; key < KEYS && good; key++) {

@@ -55,12 +55,12 @@ static bool grow(void *array, uint64_t *capacity, uint64_t at, size_t size)
         wanted *= 2;
     }
 
-    uint8_t *larger = realloc(*memory, wanted * size);
+    uint8_t *larger = realloc(*memory, dgraft_size_or_max(wanted * size));
     if (larger == NULL) {
         return false;
     }
 
-    memset(larger + *capacity * size, 0, (wanted - *capacity) * size);
+    memset(larger + *capacity * size, 0, dgraft_size_or_max((wanted - *capacity) * size));
     *memory = larger;
     *capacity = wanted;
     return true;

@@ -22,7 +22,7 @@ static bool each_batch(struct sim_check *check, dgraft_node_id node, const uint8
     if (size < DGRAFT_BLOCK_BYTES) {
         return true;
     }
-    dgraft_segment_decode(bytes, size, &header);
+    dgraft_segment_decode(bytes, dgraft_size_or_max(size), &header);
     if (header.refusal != DGRAFT_ACCEPT) {
         return true;
     }

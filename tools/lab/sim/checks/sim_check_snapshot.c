@@ -40,7 +40,8 @@ static bool check_bytes(struct sim_check *check, dgraft_node_id node, struct dgr
     const uint64_t members = dgraft_get_u32(bytes + 16);
     const uint64_t sessions = dgraft_get_u32(bytes + 20);
     if (members + sessions > size - HEAD_BYTES ||
-        !sim_machine_load(&machine, bytes + HEAD_BYTES + members + sessions, size - HEAD_BYTES - members - sessions)) {
+        !sim_machine_load(&machine, bytes + HEAD_BYTES + members + sessions,
+                          dgraft_size_or_max(size - HEAD_BYTES - members - sessions))) {
         return sim_check_fail(check, "I-SNAP: node %u has a snapshot at %llu that nobody wrote", node, i);
     }
     if (!as_replayed(check, position.index, &machine)) {
@@ -48,7 +49,8 @@ static bool check_bytes(struct sim_check *check, dgraft_node_id node, struct dgr
                               node, i, (unsigned long long)machine.applied,
                               (unsigned long long)newest_effect(check, position.index));
     }
-    return sim_members_snapshot(check, node, position, dgraft_get_u64(bytes + 8), bytes + HEAD_BYTES, members);
+    return sim_members_snapshot(check, node, position, dgraft_get_u64(bytes + 8), bytes + HEAD_BYTES,
+                                dgraft_size_or_max(members));
 }
 
 void sim_check_named(struct sim_check *check, dgraft_node_id node, const char *path, const uint8_t *bytes,

@@ -1,6 +1,8 @@
 /* Stores all entries that were ever sent or written (sim_tree.h). */
 #include "sim_tree.h"
 
+#include "min_max.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -26,11 +28,11 @@ static bool reserve(struct sim_tree *tree, dgraft_index index)
         while (capacity <= index) {
             capacity *= 2;
         }
-        uint32_t *heads = realloc(tree->heads, capacity * sizeof *heads);
+        uint32_t *heads = realloc(tree->heads, dgraft_size_or_max(capacity * sizeof *heads));
         if (heads == NULL) {
             return false;
         }
-        memset(heads + tree->head_capacity, 0, (capacity - tree->head_capacity) * sizeof *heads);
+        memset(heads + tree->head_capacity, 0, dgraft_size_or_max((capacity - tree->head_capacity) * sizeof *heads));
         tree->heads = heads;
         tree->head_capacity = capacity;
     }

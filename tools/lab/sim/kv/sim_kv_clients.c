@@ -1,6 +1,8 @@
 /* The clients of the act "kv", their calls, and the host that they run on (sim_kv.h). */
 #include "sim_kv.h"
 
+#include "min_max.h"
+
 #include <kv_request.h>
 #include <netdb.h>
 #include <stdlib.h>
@@ -147,7 +149,8 @@ static bool make_room(struct sim_kv *world)
         return true;
     }
     const uint64_t capacity = 2 * world->call_capacity + 256;
-    struct sim_kv_call **larger = realloc((void *)world->calls, capacity * sizeof(struct sim_kv_call *));
+    struct sim_kv_call **larger =
+        realloc((void *)world->calls, dgraft_size_or_max(capacity * sizeof(struct sim_kv_call *)));
     if (larger != NULL) {
         world->calls = larger;
         world->call_capacity = capacity;
@@ -184,7 +187,7 @@ struct sim_kv_call *sim_kv_draw_call(struct sim_kv_client *client, uint32_t thre
     call->doubled_before = world->doubled;
     dgraft_put_u64(value, call->number);
     const uint8_t key = (uint8_t)call->key;
-    const size_t value_bytes = is_large ? sim_random_between(world->random, 8, sizeof value) : 8;
+    const size_t value_bytes = is_large ? dgraft_size_or_max(sim_random_between(world->random, 8, sizeof value)) : 8;
     const struct kv_request request = {puts ? KV_PUT : KV_GET, &key, 1, value, puts ? value_bytes : 0, NULL, 0};
     call->ask = (struct client_request){.kind = request.kind, .server = CLIENT_LEADER};
     call->ask.payload = call->payload = dgraft_client_kv_encode(&request, &call->ask.payload_bytes);

@@ -60,7 +60,7 @@ static bool is_own_reply(const struct sim_callers_call *call, const uint8_t *rep
     bool is_same = size == call->reply_bytes;
     fill_piece(piece, call->number);
     for (size_t at = 0; is_same && at < size; at += PIECE_BYTES) {
-        is_same = memcmp(reply + at, piece, dgraft_min(size - at, PIECE_BYTES)) == 0;
+        is_same = memcmp(reply + at, piece, dgraft_min_size(size - at, PIECE_BYTES)) == 0;
     }
     return is_same;
 }

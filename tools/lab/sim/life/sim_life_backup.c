@@ -1,6 +1,7 @@
 /* The backups of the act "life" (sim_life.h): a member writes one to its disk, as for dgraft_replica_backup, or the
  * operator reads one over the network, as raftctl does. The operator keeps the newest in a safe place. */
 #include "backup_request.h"
+#include "min_max.h"
 #include "sim_life.h"
 
 #include <dgraft/admin.h>
@@ -50,8 +51,8 @@ static void write_backup(void *context)
         sim_life_fail(member, "I-BACKUP", "has not synced its backup");
     }
 
-    backup.size = size;
-    memcpy(backup.bytes, bytes, size);
+    backup.size = dgraft_size_or_max(size);
+    memcpy(backup.bytes, bytes, backup.size);
     keep_backup(member, &backup, SIM_COUNT_LIFE_BACKUP_WRITTEN);
 }
 
@@ -124,7 +125,7 @@ static void take_answer(struct sim_life_world *world, const struct dgraft_client
     fetch->has_begun = !is_first;
     fetch->ticket = dgraft_get_u64(answer->payload + 24);
     if (fetch->offset >= BACKUP_HEADER_BYTES) {
-        fetch->backup.size = dgraft_get_u64(answer->payload + 8);
+        fetch->backup.size = dgraft_size_or_max(dgraft_get_u64(answer->payload + 8));
     }
     if (take_piece(fetch, answer->payload + BACKUP_ANSWER_BYTES, size)) {
         keep_backup(&world->members[fetch->from], &fetch->backup,

@@ -208,7 +208,7 @@ void sim_life_submit(struct sim_life_world *world)
 {
     struct sim_life_member *member = &world->members[sim_random_between(world->random, 1, world->size)];
     uint8_t command[COMMAND_BYTES_MAX] = {0};
-    const size_t size = sim_random_between(world->random, 4, COMMAND_BYTES_MAX);
+    const size_t size = dgraft_size_or_max(sim_random_between(world->random, 4, COMMAND_BYTES_MAX));
     const struct dgraft_replica_call options = {.done = take_end, .argument = member, .timeout_ms = 1000};
     if (member->process.replica == NULL || world->submitted == SIM_LIFE_COMMANDS_MAX) {
         return;

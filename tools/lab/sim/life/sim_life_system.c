@@ -111,7 +111,7 @@ static void run_driver(void *context, struct dgraft_driver *driver, atomic_bool 
 
 static struct sim_life_member *owner_of(struct dgraft_fs *fs)
 {
-    return ((struct sim_disk *)fs)->context;
+    return ((struct sim_disk *)(void *)fs)->context;
 }
 
 void sim_life_measure(struct sim_life_member *member)

@@ -133,7 +133,7 @@ void sim_stored_check_snapshots(struct sim_stored_member *member)
             continue;
         }
         const struct sim_inode *file = &disk->inodes[name->now];
-        dgraft_snapshot_decode(file->now, file->now_size, &header);
+        dgraft_snapshot_decode(file->now, dgraft_size_or_max(file->now_size), &header);
         if (header.refusal != DGRAFT_ACCEPT || file->now_size < DGRAFT_BLOCK_BYTES + header.snapshot.size) {
             continue; /* it is being deleted */
         }

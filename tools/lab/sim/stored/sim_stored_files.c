@@ -1,6 +1,7 @@
 /* Lets renames fail and snapshots rot, and checks which snapshots a member destroys or marks (sim_stored.h). */
 #include "disk_format.h"
 #include "file_names.h"
+#include "min_max.h"
 #include "sim_stored.h"
 #include "snapshot_loader.h"
 
@@ -20,7 +21,7 @@ enum file_kind { NO_SNAPSHOT, TRUSTED_SNAPSHOT, SUSPECT_SNAPSHOT };
 
 static struct sim_stored_member *member_of(struct dgraft_fs *fs)
 {
-    return ((struct sim_disk *)fs)->context;
+    return ((struct sim_disk *)(void *)fs)->context;
 }
 
 static bool has_prefix(const char *path, const char *prefix)
@@ -34,7 +35,7 @@ static struct dgraft_snapshot_header header_of(const struct sim_stored_member *m
     uint64_t size = 0;
     const uint8_t *bytes = dgraft_sim_disk_peek(member->disk, path, &size);
     if (bytes != NULL) {
-        dgraft_snapshot_decode(bytes, size, &header);
+        dgraft_snapshot_decode(bytes, dgraft_size_or_max(size), &header);
     }
     return header;
 }
@@ -59,7 +60,8 @@ static bool is_whole(const struct sim_stored_member *member, const char *path)
     uint64_t size = 0;
     const uint8_t *bytes = dgraft_sim_disk_peek(member->disk, path, &size);
     return header.refusal == DGRAFT_ACCEPT && size == DGRAFT_BLOCK_BYTES + header.snapshot.size &&
-           dgraft_snapshot_digest(bytes + DGRAFT_BLOCK_BYTES, header.snapshot.size) == header.snapshot.digest;
+           dgraft_snapshot_digest(bytes + DGRAFT_BLOCK_BYTES, dgraft_size_or_max(header.snapshot.size)) ==
+               header.snapshot.digest;
 }
 
 static bool read_contents(void *file, uint64_t offset, uint8_t *bytes, size_t size)

@@ -32,7 +32,7 @@ uint64_t sim_stored_measure(struct sim_stored_member *member)
 
 static int64_t read_free_bytes(struct dgraft_fs *fs, int file)
 {
-    const struct sim_disk *disk = (const struct sim_disk *)fs;
+    const struct sim_disk *disk = (const struct sim_disk *)(void *)fs;
     (void)file;
     (void)sim_stored_measure(disk->context);
     return disk->free_bytes == UINT64_MAX ? INT64_C(1) << 40 : (int64_t)disk->free_bytes;
@@ -40,7 +40,7 @@ static int64_t read_free_bytes(struct dgraft_fs *fs, int file)
 
 static int64_t read_volume_bytes(struct dgraft_fs *fs, int file)
 {
-    const struct sim_stored_member *member = ((const struct sim_disk *)fs)->context;
+    const struct sim_stored_member *member = ((const struct sim_disk *)(void *)fs)->context;
     (void)file;
     return (int64_t)member->world->plan.volume_bytes;
 }

@@ -213,7 +213,7 @@ static void write_padding(struct dgraft_replica_writer *writer, const struct sim
     for (; left > PADDING_MAX; left -= PADDING_MAX) {
         dgraft_replica_write(writer, padding, PADDING_MAX);
     }
-    dgraft_replica_write(writer, padding, left);
+    dgraft_replica_write(writer, padding, dgraft_size_or_max(left));
 }
 
 /* A start compares a state without a bookmark with the snapshot, and may copy it. */

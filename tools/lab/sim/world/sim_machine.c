@@ -35,7 +35,7 @@ static size_t fill_row(const struct sim_command *command, uint32_t at, uint8_t r
         dgraft_put_u32(row + 4, ~dgraft_crc32c(UINT32_MAX, row, 4));
         break;
     }
-    return dgraft_min(command->bytes - at, SIM_ROW_BYTES);
+    return dgraft_min_size(command->bytes - at, SIM_ROW_BYTES);
 }
 
 void sim_command_encode(const struct sim_command *command, uint8_t *out)
@@ -117,7 +117,7 @@ static size_t fill_block(uint64_t flavour, size_t at, size_t end, uint8_t block[
     for (unsigned i = 0; i < FILLER_BLOCK_BYTES; i++) {
         block[i] = (uint8_t)(first + i * i);
     }
-    return dgraft_min(end - at, FILLER_BLOCK_BYTES);
+    return dgraft_min_size(end - at, FILLER_BLOCK_BYTES);
 }
 
 bool sim_machine_save(const struct sim_machine *machine, uint64_t flavour, uint32_t filler_bytes,
