@@ -1,5 +1,6 @@
 """What a member and its guests do when their process lacks something or has a locale, or the stub file is replaced."""
 
+import errno
 import os
 import shutil
 import socket
@@ -35,6 +36,19 @@ class Surroundings(Case):
         with self.fails("SQLITE_CANTOPEN"):
             member.open("m2", db="other", id=1, members=f"1={address(1)}", key="missing")
         self.assertIn("No such file", member.logged())
+
+    def test_a_database_grows_where_fallocate_is_refused(self):
+        self.preload("refused_allocation")
+        for error in errno.EPERM, errno.ENOSYS, errno.EINVAL:
+            with self.subTest(error=errno.errorcode[error]):
+                self.environment["REFUSED_ALLOCATION"] = str(error)
+                member = self.worker().open(f"m{error}", id=1, election_timeout_ms=100)
+                member.sql("CREATE TABLE t(x)", f"INSERT INTO t {rows(1000, 4000)}")
+                member.end()
+                member = self.worker().open(f"m{error}", id=1, election_timeout_ms=100)
+                self.assertEqual(member.sql("SELECT count(*) FROM t"), [1000])
+                self.assertEqual(member.sql("PRAGMA integrity_check"), ["ok"])
+                member.end()
 
     def test_a_member_without_descriptors_stalls_and_keeps_its_file(self):
         first, second = self.cluster(leaders="1")[:2]

@@ -8,6 +8,7 @@
 
 #include <arpa/inet.h>
 #include <stdio.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -347,4 +348,25 @@ Test(udp_path, a_dead_peer_lets_its_owner_sleep)
     cr_assert_eq(poll(&ready, 1, 0), 0);
     cr_assert_eq(stats_of(transport).unreachable, dgraft_node_set_of(2));
     transport->ops->close(transport);
+}
+
+/* Without a free descriptor, the route's MTU cannot be read. */
+Test(udp_path, a_peer_is_probed_although_the_route_tells_no_size)
+{
+    struct dgraft_transport *one = open_any();
+    char text[80];
+    uint8_t probe[2 * PROBE_BYTES];
+    struct rlimit files;
+    const int peer = open_bare(text, sizeof text);
+    cr_assert_eq(one->ops->peer_add(one, 2, text), DGRAFT_OK);
+
+    cr_assert_eq(getrlimit(RLIMIT_NOFILE, &files), 0);
+    cr_assert_eq(setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, files.rlim_max}), 0);
+    one->ops->flush(one);
+    cr_assert_eq(setrlimit(RLIMIT_NOFILE, &files), 0);
+
+    cr_assert_eq(poll(&(struct pollfd){.fd = peer, .events = POLLIN}, 1, HANG_MS), 1, "no probe arrived");
+    cr_assert_eq(recv(peer, probe, sizeof probe, 0), PROBE_BYTES);
+    close(peer);
+    one->ops->close(one);
 }
