@@ -5,6 +5,7 @@
 #include "time_units.h"
 
 #include <assert.h>
+#include <endian.h>
 #include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
@@ -388,19 +389,21 @@ uint32_t dgraft_sessions_list(const struct sessions *sessions, uint64_t timeout_
     return count;
 }
 
+/* Members compare it, so its numbers have one byte order. */
 uint64_t dgraft_sessions_digest(const struct sessions *sessions)
 {
-    const uint64_t head[3] = {sessions->count, sessions->log_time_ns, sessions->time_ns};
+    const uint64_t head[3] = {htole64(sessions->count), htole64(sessions->log_time_ns), htole64(sessions->time_ns)};
     uint64_t hash = XXH3_64bits(head, sizeof head);
     for (uint32_t i = 0; i < sessions->count; i++) {
         const struct session *session = sessions->items[i];
-        const uint64_t fields[5] = {session->id, session->timeout_ns, session->heard_ns, session->heard,
-                                    session->newest};
+        const uint64_t fields[5] = {htole64(session->id), htole64(session->timeout_ns), htole64(session->heard_ns),
+                                    htole64(session->heard), htole64(session->newest)};
         hash = XXH3_64bits_withSeed(fields, sizeof fields, hash);
         for (uint32_t s = 0; s < SESSION_WINDOW; s++) {
             const struct session_done *done = &session->done[s];
             if (done->position.index != 0) {
-                const uint64_t about[4] = {s, done->position.index, done->position.term, done->answer.size};
+                const uint64_t about[4] = {htole64(s), htole64(done->position.index), htole64(done->position.term),
+                                           htole64(done->answer.size)};
                 hash = XXH3_64bits_withSeed(about, sizeof about, hash);
                 hash = XXH3_64bits_withSeed(done->answer.bytes, done->answer.size, hash);
             }

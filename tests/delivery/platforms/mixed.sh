@@ -29,6 +29,10 @@ write_keys() {
     done
 }
 
+await_health() { # NUMBER
+    on "$1" raftctl status --wait --timeout 60 >status 2>&1 || die "$(cat status)"
+}
+
 expect_confirmed() { # NUMBER
     on "$1" raftctl list --timeout 60 | sort >listed
     [ -z "$(sort confirmed | comm -23 - listed)" ] || die "confirmed keys are missing at ${prefixes[$1 % ${#prefixes[@]}]}"
@@ -40,7 +44,7 @@ for node in 1 2 3; do
     on $node raftctl format n$node --cluster mixed --node $node --members "$(members 3)" >/dev/null
     start_on $node $node
 done
-on 0 raftctl status --wait --timeout 120 >/dev/null
+await_health 0
 write_keys &
 writer=$!
 
@@ -50,7 +54,7 @@ for ((kill = 0; kill < kills; kill++)); do
     stop KILL $node
     sleep 1
     start_on $((node + kill / 3 + 1)) $node
-    on "$kill" raftctl status --wait --timeout 120 >/dev/null
+    await_health "$kill"
 done
 touch enough
 wait $writer

@@ -4,6 +4,7 @@
 #include "kv_snapshot.h"
 
 #include <assert.h>
+#include <endian.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -176,7 +177,7 @@ static bool condition_holds(const struct kv *kv, const struct dgraft_applied *en
 static void apply_one(struct kv *kv, const struct dgraft_applied *entry)
 {
     struct kv_command command;
-    uint64_t place[2] = {entry->position.index, entry->tag};
+    const uint64_t place[2] = {htole64(entry->position.index), htole64(entry->tag)}; /* members compare the hash */
     mark(kv, entry->position.index);
     kv->hash = XXH3_64bits_withSeed(place, sizeof(place), kv->hash);
     kv->hash = XXH3_64bits_withSeed(entry->payload, entry->payload_bytes, kv->hash);

@@ -17,7 +17,7 @@
 /* The options for budgets have the keys from KEY_BUDGET on, in the order of enum explore_budget. */
 enum option_key {
     KEY_BUDGET = 256,
-    KEY_NODES = KEY_BUDGET + EXPLORE_BUDGET_TOTAL,
+    KEY_NODES = KEY_BUDGET + (int)EXPLORE_BUDGET_TOTAL,
     KEY_INITIAL_MEMBERS,
     KEY_STATES,
     KEY_DEPTH,
@@ -52,21 +52,21 @@ static const struct argp_option options[] = {
     {"nodes", KEY_NODES, "N", 0, "Nodes, 1 to 5 (3)", 0},
     {"founders", KEY_INITIAL_MEMBERS, "N", 0, "How many nodes are initial members; the others have empty disks (all)",
      0},
-    {"commands", KEY_BUDGET + EXPLORE_BUDGET_COMMANDS, "N", 0, "Commands that clients propose (2)", 1},
-    {"reads", KEY_BUDGET + EXPLORE_BUDGET_READS, "N", 0, "Reads that clients make (0)", 1},
-    {"timeouts", KEY_BUDGET + EXPLORE_BUDGET_TIMEOUTS, "N", 0,
+    {"commands", KEY_BUDGET + (int)EXPLORE_BUDGET_COMMANDS, "N", 0, "Commands that clients propose (2)", 1},
+    {"reads", KEY_BUDGET + (int)EXPLORE_BUDGET_READS, "N", 0, "Reads that clients make (0)", 1},
+    {"timeouts", KEY_BUDGET + (int)EXPLORE_BUDGET_TIMEOUTS, "N", 0,
      "Election timeouts, also of leaders without a quorum (2)", 1},
-    {"ticks", KEY_BUDGET + EXPLORE_BUDGET_TICKS, "N", 0, "Heartbeats and repeated requests for votes (1)", 1},
-    {"losses", KEY_BUDGET + EXPLORE_BUDGET_LOSSES, "N", 0, "Lost messages (1); late messages do not count", 1},
-    {"duplicates", KEY_BUDGET + EXPLORE_BUDGET_DUPLICATES, "N", 0, "Messages that arrive twice (1)", 1},
-    {"crashes", KEY_BUDGET + EXPLORE_BUDGET_CRASHES, "N", 0, "Crashes, each with a restart (1)", 1},
-    {"transfers", KEY_BUDGET + EXPLORE_BUDGET_TRANSFERS, "N", 0, "Transfers of leadership (0)", 1},
-    {"damages", KEY_BUDGET + EXPLORE_BUDGET_DAMAGES, "N", 0,
+    {"ticks", KEY_BUDGET + (int)EXPLORE_BUDGET_TICKS, "N", 0, "Heartbeats and repeated requests for votes (1)", 1},
+    {"losses", KEY_BUDGET + (int)EXPLORE_BUDGET_LOSSES, "N", 0, "Lost messages (1); late messages do not count", 1},
+    {"duplicates", KEY_BUDGET + (int)EXPLORE_BUDGET_DUPLICATES, "N", 0, "Messages that arrive twice (1)", 1},
+    {"crashes", KEY_BUDGET + (int)EXPLORE_BUDGET_CRASHES, "N", 0, "Crashes, each with a restart (1)", 1},
+    {"transfers", KEY_BUDGET + (int)EXPLORE_BUDGET_TRANSFERS, "N", 0, "Transfers of leadership (0)", 1},
+    {"damages", KEY_BUDGET + (int)EXPLORE_BUDGET_DAMAGES, "N", 0,
      "Damaged entries, noticed at a restart or when they are read (0)", 1},
-    {"changes", KEY_BUDGET + EXPLORE_BUDGET_CHANGES, "N", 0, "Members added, promoted, demoted or removed (0)", 1},
-    {"formats", KEY_BUDGET + EXPLORE_BUDGET_FORMATS, "N", 0, "Nodes that start again with a new disk (0)", 1},
-    {"parts", KEY_BUDGET + EXPLORE_BUDGET_PARTS, "N", 0, "Appends of which only the first entries arrive (0)", 1},
-    {"late", KEY_BUDGET + EXPLORE_BUDGET_LATE, "N", 0,
+    {"changes", KEY_BUDGET + (int)EXPLORE_BUDGET_CHANGES, "N", 0, "Members added, promoted, demoted or removed (0)", 1},
+    {"formats", KEY_BUDGET + (int)EXPLORE_BUDGET_FORMATS, "N", 0, "Nodes that start again with a new disk (0)", 1},
+    {"parts", KEY_BUDGET + (int)EXPLORE_BUDGET_PARTS, "N", 0, "Appends of which only the first entries arrive (0)", 1},
+    {"late", KEY_BUDGET + (int)EXPLORE_BUDGET_LATE, "N", 0,
      "Deliver messages and finish writes in order, except for N of them, which may come later or never", 1},
     {"pre-votes", KEY_PRE_VOTES, NULL, 0, "Send pre-votes as messages, instead of answering them at once", 2},
     {"prompt-disks", KEY_PROMPT, NULL, 0, "Writes are durable at once", 2},
@@ -106,10 +106,10 @@ static error_t parse_number(int key, const char *argument, struct argp_state *st
         arguments->expect = cli_value_number(state, "--expect", argument, 1, UINT64_MAX);
         return 0;
     default:
-        if (key >= KEY_BUDGET && key < KEY_BUDGET + EXPLORE_BUDGET_TOTAL) {
+        if (key >= KEY_BUDGET && key < KEY_BUDGET + (int)EXPLORE_BUDGET_TOTAL) {
             char name[16];
             (void)snprintf(name, sizeof name, "--%s", budget_names[key - KEY_BUDGET]);
-            into->in_order |= key == KEY_BUDGET + EXPLORE_BUDGET_LATE;
+            into->in_order |= key == KEY_BUDGET + (int)EXPLORE_BUDGET_LATE;
             into->budgets[key - KEY_BUDGET] = (uint8_t)cli_value_number(state, name, argument, 0, 15);
             return 0;
         }

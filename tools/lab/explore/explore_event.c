@@ -101,7 +101,7 @@ void explore_event_message(const struct explore_nodes *nodes, const struct explo
     case DGRAFT_MESSAGE_SNAPSHOT_ACK:
         break;
     }
-    assert(!"a message of the model has a type");
+    assert(false && "a message of the model has a type");
 }
 
 static bool run_arrival(struct explore_nodes *nodes, uint32_t argument, struct explore_effects *effects)

@@ -104,7 +104,7 @@ static void advance(struct replay *replay, uint64_t place)
             return;
         }
     }
-    assert(!"a state is reached from its parent");
+    assert(false && "a state is reached from its parent");
 }
 
 /* Makes the move that breaks a rule. */
@@ -123,7 +123,7 @@ static void finish(struct replay *replay)
             return;
         }
     }
-    assert(!"what was found is found again");
+    assert(false && "what was found is found again");
 }
 
 void explore_transcript(struct explore *explore, FILE *out)

@@ -28,21 +28,22 @@ enum option_key {
 };
 
 static const struct argp_option setting_options[] = {
-    {"id", OPTION_SETTING + SQL_SETTING_ID, "N", 0, "This member's number in the list", 0},
-    {"members", OPTION_SETTING + SQL_SETTING_MEMBERS, "LIST", 0, "All members, as ID=HOST:PORT,...", 0},
-    {"listen", OPTION_SETTING + SQL_SETTING_LISTEN, "ADDRESS", 0,
+    {"id", OPTION_SETTING + (int)SQL_SETTING_ID, "N", 0, "This member's number in the list", 0},
+    {"members", OPTION_SETTING + (int)SQL_SETTING_MEMBERS, "LIST", 0, "All members, as ID=HOST:PORT,...", 0},
+    {"listen", OPTION_SETTING + (int)SQL_SETTING_LISTEN, "ADDRESS", 0,
      "Receive here, instead of at the listed address; udp+tcp:// also accepts clients by TCP", 0},
-    {"key", OPTION_SETTING + SQL_SETTING_KEY, "FILE", 0, "The members' key, from `raftctl key new`", 0},
-    {"leaders", OPTION_SETTING + SQL_SETTING_LEADERS, "LIST", 0, "The members that should lead, the best first", 0},
-    {"keep-log", OPTION_SETTING + SQL_SETTING_KEEP_LOG, "TIME", 0, "Keep the log this long, such as 24h", 0},
-    {"wait-ms", OPTION_SETTING + SQL_SETTING_WAIT, "MS", 0, "How long calls wait for a majority (5000)", 0},
-    {"election-timeout-ms", OPTION_SETTING + SQL_SETTING_ELECTION_TIMEOUT, "MS", 0,
-     "How long members wait for a silent leader (300)", 0},
-    {"first-start-ms", OPTION_SETTING + SQL_SETTING_FIRST_START, "MS", 0,
-     "How long the first start waits for the others (60000)", 0},
-    {"save-after-mib", OPTION_SETTING + SQL_SETTING_SAVE_AFTER, "MIB", 0, "Make a snapshot after this much log (64)",
+    {"key", OPTION_SETTING + (int)SQL_SETTING_KEY, "FILE", 0, "The members' key, from `raftctl key new`", 0},
+    {"leaders", OPTION_SETTING + (int)SQL_SETTING_LEADERS, "LIST", 0, "The members that should lead, the best first",
      0},
-    {"no-early-election", OPTION_SETTING + SQL_SETTING_NO_EARLY_ELECTION, NULL, 0,
+    {"keep-log", OPTION_SETTING + (int)SQL_SETTING_KEEP_LOG, "TIME", 0, "Keep the log this long, such as 24h", 0},
+    {"wait-ms", OPTION_SETTING + (int)SQL_SETTING_WAIT, "MS", 0, "How long calls wait for a majority (5000)", 0},
+    {"election-timeout-ms", OPTION_SETTING + (int)SQL_SETTING_ELECTION_TIMEOUT, "MS", 0,
+     "How long members wait for a silent leader (300)", 0},
+    {"first-start-ms", OPTION_SETTING + (int)SQL_SETTING_FIRST_START, "MS", 0,
+     "How long the first start waits for the others (60000)", 0},
+    {"save-after-mib", OPTION_SETTING + (int)SQL_SETTING_SAVE_AFTER, "MIB", 0,
+     "Make a snapshot after this much log (64)", 0},
+    {"no-early-election", OPTION_SETTING + (int)SQL_SETTING_NO_EARLY_ELECTION, NULL, 0,
      "Ignore reports that the leader's port is closed", 0},
     {0}};
 
@@ -166,7 +167,7 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
     } else if (key == OPTION_HTTP) {
         http_address_option(value, &http, state);
         arguments.http = &http;
-    } else if (key < OPTION_SETTING || key >= OPTION_SETTING + SQL_SETTINGS) {
+    } else if (key < OPTION_SETTING || key >= OPTION_SETTING + (int)SQL_SETTINGS) {
         return ARGP_ERR_UNKNOWN;
     } else if (!sql_stub_set(&arguments.stub, (unsigned)key - OPTION_SETTING, value != NULL ? value : "1", NULL,
                              &why)) {

@@ -117,7 +117,7 @@ bool sim_kv_client_open(struct sim_kv *world, struct sim_kv_client *client)
 
     *client = (struct sim_kv_client){.world = world,
                                      .host = {client, read_clock, read_clock, draw_number, open_socket, read_key,
-                                              copy_path, begin_lookup, lookup_result, release_lookup, NULL, NULL},
+                                              copy_path, begin_lookup, lookup_result, .lookup_release = release_lookup},
                                      .due_ns = UINT64_MAX};
     list_given(world, list, sizeof list);
     const struct client_config options = {.servers = list,
