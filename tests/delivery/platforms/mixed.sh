@@ -30,7 +30,8 @@ write_keys() {
 }
 
 await_health() { # NUMBER
-    on "$1" raftctl status --wait --timeout 60 >status 2>&1 || die "$(cat status)"
+    local said
+    said=$(on "$1" raftctl status --wait --timeout 60 2>&1) || die "$said"
 }
 
 expect_confirmed() { # NUMBER
