@@ -1,5 +1,6 @@
-/* Linked with --wrap, it refuses UDP_SEGMENT and UDP_GRO, as an old kernel does. qemu-user passes their control data on
- * without swapping its bytes, so a big-endian program would split datagrams at the wrong places. */
+/* Linked with --wrap, it refuses the socket options whose control data qemu-user 7.2 gets wrong:
+ *   - It does not swap the bytes for UDP_SEGMENT and UDP_GRO, so a big-endian program splits datagrams wrongly.
+ *   - For IP_RECVERR it writes the sender's address outside the buffer of a 32-bit program, which corrupts a thread. */
 #include <errno.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
@@ -9,7 +10,7 @@ int __wrap_setsockopt(int socket, int level, int name, const void *value, sockle
 
 int __wrap_setsockopt(int socket, int level, int name, const void *value, socklen_t size)
 {
-    if (level == IPPROTO_UDP) {
+    if (level == IPPROTO_UDP || (level == IPPROTO_IP && name == IP_RECVERR)) {
         errno = ENOPROTOOPT;
         return -1;
     }
