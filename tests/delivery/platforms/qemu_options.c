@@ -5,8 +5,10 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
+/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker chooses these names */
 int __real_setsockopt(int socket, int level, int name, const void *value, socklen_t size);
 int __wrap_setsockopt(int socket, int level, int name, const void *value, socklen_t size);
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
 
 int __wrap_setsockopt(int socket, int level, int name, const void *value, socklen_t size)
 {
