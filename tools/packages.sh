@@ -65,15 +65,18 @@ apt_progress() {
 # MODE is "install", or "tell": then only says what is missing. Prints nothing but a line when nothing is missing.
 # Returns 0 when all are there at the end.
 ensure_packages() {
-    local mode=$1 package output
+    local mode=$1 package output native
     local -a missing=() as_root=()
     shift
     if ! command -v dpkg-query >/dev/null; then
         printf 'packages   no dpkg here: taking for granted what Debian calls %s\n' "$*"
         return 0
     fi
+    native=$(dpkg --print-architecture)
     for package in "$@"; do
-        [ "$(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null)" = installed ] || missing+=("$package")
+        # After a cross build's set-up, a package may be known for several architectures.
+        [[ $(dpkg-query -W -f ' ${Architecture}=${db:Status-Status}' "$package" 2>/dev/null) =~ \ (all|$native)=installed ]] ||
+            missing+=("$package")
     done
     if [ ${#missing[@]} -eq 0 ]; then
         printf 'packages   all %d are installed\n' $#
