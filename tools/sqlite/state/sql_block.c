@@ -52,9 +52,18 @@ int sql_write_at(int file, uint64_t offset, const uint8_t *bytes, size_t size)
     return dgraft_write_all_at(file, bytes, size, offset) ? 0 : errno;
 }
 
+int sql_write_zeros(int file, uint64_t begin, uint64_t end)
+{
+    static const uint8_t zeros[SQL_ZEROS_BYTES];
+    int error = 0;
+    for (; error == 0 && begin < end; begin += sizeof zeros) {
+        error = sql_write_at(file, begin, zeros, dgraft_min_size(sizeof zeros, end - begin));
+    }
+    return error;
+}
+
 int sql_allocate(int file, uint64_t offset, uint64_t size)
 {
-    static const uint8_t zeros[4 * SQL_BLOCK_BYTES];
     int error = EINTR;
     while (error == EINTR) {
         error = posix_fallocate(file, (off_t)offset, (off_t)size);
@@ -64,12 +73,7 @@ int sql_allocate(int file, uint64_t offset, uint64_t size)
     }
 
     const off_t old_end = lseek(file, 0, SEEK_END);
-    const uint64_t end = offset + size;
-    error = old_end < 0 ? errno : 0;
-    for (uint64_t at = (uint64_t)old_end; error == 0 && at < end; at += sizeof zeros) {
-        error = sql_write_at(file, at, zeros, dgraft_min_size(sizeof zeros, end - at));
-    }
-    return error;
+    return old_end < 0 ? errno : sql_write_zeros(file, (uint64_t)old_end, offset + size);
 }
 
 int sql_above_stdio(int file)

@@ -43,6 +43,10 @@ bool sql_may_pass(int error);
 
 int sql_write_at(int file, uint64_t offset, const uint8_t *bytes, size_t size);
 
+#define SQL_ZEROS_BYTES 65536u /* in each write of sql_write_zeros */
+
+int sql_write_zeros(int file, uint64_t begin, uint64_t end);
+
 /* As posix_fallocate. Where a sandbox or the file system refuses that call, extends the file with zeros. Returns 0 or an
  * errno. */
 int sql_allocate(int file, uint64_t offset, uint64_t size);

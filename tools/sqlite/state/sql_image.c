@@ -17,7 +17,6 @@
 #define KEPT_COPIES 16u
 
 #define CACHED_BLOCKS 64u
-#define ZEROS_BYTES   65536u
 
 /* The old contents of blocks. They are numbered from 1. */
 struct copies {
@@ -288,18 +287,13 @@ int sql_image_resize(struct sql_image *image, uint64_t size)
     return 0;
 }
 
-static int write_zeros(int file, uint64_t begin, uint64_t end)
+static int clear_range(int file, uint64_t begin, uint64_t end)
 {
-    static const uint8_t zeros[ZEROS_BYTES];
-    if (end - begin > sizeof zeros &&
+    if (end - begin > SQL_ZEROS_BYTES &&
         fallocate(file, FALLOC_FL_ZERO_RANGE | FALLOC_FL_KEEP_SIZE, (off_t)begin, (off_t)(end - begin)) == 0) {
         return 0;
     }
-    int error = 0;
-    for (; error == 0 && begin < end; begin += sizeof zeros) {
-        error = sql_write_at(file, begin, zeros, dgraft_min_size(sizeof zeros, end - begin));
-    }
-    return error;
+    return sql_write_zeros(file, begin, end);
 }
 
 /* forget_beyond keeps no copy of a block whose checksum is 0, that of zeros. But one in 2^32 other blocks has that
@@ -332,7 +326,7 @@ int sql_image_shrink(struct sql_image *image, uint64_t size, uint64_t old_size)
 
     int error = forget_beyond(image, size);
     if (error == 0 && end > size) {
-        error = write_zeros(image->file, size, end);
+        error = clear_range(image->file, size, end);
     }
     return sql_is_full(error) ? sql_image_resize(image, size) : error;
 }
