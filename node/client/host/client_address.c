@@ -1,6 +1,8 @@
 /* Tells a server's address from a name that must be looked up (client_host.h). */
 #include "client_host.h"
 
+#include "link_local.h"
+
 #include <dgraft/membership.h>
 #include <netdb.h>
 #include <stdio.h>
@@ -48,9 +50,7 @@ enum dgraft_status dgraft_client_address_read(const char *text, struct dgraft_ad
     if (port == NULL || is_numeric(host)) {
         dgraft_address_normalize(text, numbers, sizeof numbers); /* a server may send an address from its log */
         const enum dgraft_status status = dgraft_udp_resolve(numbers, out, why, why_bytes);
-
-        /* An interface that is made again has another number, so its name must be looked up like a host's. */
-        return status == DGRAFT_OK && strchr(text, '%') != NULL ? DGRAFT_STATUS_NOT_FOUND : status;
+        return status == DGRAFT_OK && dgraft_names_interface(text) ? DGRAFT_STATUS_NOT_FOUND : status;
     }
     if (strchr(host, ':') != NULL) {
         (void)snprintf(why, why_bytes, "%.80s is not an address: an IPv6 address is written [ADDRESS]:PORT", text);

@@ -1,4 +1,5 @@
 /* Resolves "HOST:PORT" to a socket address. */
+#include "link_local.h"
 #include "min_max.h"
 #include "udp_parts.h"
 
@@ -181,7 +182,7 @@ bool dgraft_udp_needs_lookups(const char *text, int family)
 {
     struct dgraft_address address;
     const enum dgraft_status status = dgraft_udp_read_numbers(text, family, &address);
-    return status == DGRAFT_STATUS_NOT_FOUND || (status == DGRAFT_OK && strchr(text, '%') != NULL);
+    return status == DGRAFT_STATUS_NOT_FOUND || (status == DGRAFT_OK && dgraft_names_interface(text));
 }
 
 enum dgraft_status dgraft_udp_resolve(const char *text, struct dgraft_address *out, char *why, size_t why_bytes)

@@ -3,6 +3,7 @@
 
 #include "clock.h"
 #include "library_thread.h"
+#include "link_local.h"
 #include "udp_parts.h"
 
 #include <pthread.h>
@@ -90,7 +91,7 @@ static void look_up(struct dgraft_udp_names *names, dgraft_node_id id)
         return; /* the peer has another name by now, or none */
     }
 
-    const bool is_cheap = strchr(name->text, '%') != NULL; /* only an interface is looked up */
+    const bool is_cheap = dgraft_names_interface(name->text); /* no name server is asked */
     name->due_s = now_s() + (status == DGRAFT_OK && !is_cheap ? AGAIN_S : AGAIN_SOON_S);
     name->failures = status == DGRAFT_OK ? 0 : name->failures + 1;
     if (status == DGRAFT_OK) {

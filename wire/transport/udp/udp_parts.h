@@ -245,8 +245,7 @@ bool dgraft_udp_answers_have(const struct dgraft_udp_answers *answers, const str
  * dgraft_udp_lookup_all does, if there are only addresses of the other family. */
 enum dgraft_status dgraft_udp_read_numbers(const char *text, int family, struct dgraft_address *out);
 
-/* Returns whether a text must be looked up now and then. That holds for a name, and for a link-local address that names
- * its interface: an interface that is made again has another number. */
+/* Returns whether a text must be looked up now and then. That holds for the name of a host or of an interface. */
 bool dgraft_udp_needs_lookups(const char *text, int family);
 
 /* udp.c: reports a fault to the transport's user. */
