@@ -188,9 +188,7 @@ bool dgraft_loader_exceeds_addresses(const struct snapshot_loader *loader)
 const char *dgraft_loader_memory_remedy(const struct snapshot_loader *loader)
 {
     if (dgraft_loader_exceeds_addresses(loader)) {
-        return "the state is too large for the address space of a 32-bit process: use a 64-bit one, or keep the state "
-               "on "
-               "disk and read it with load_from";
+        return "the state is too large for the address space of a 32-bit process: run this member with 64 bits";
     }
     return "give this process more memory, and start it again";
 }

@@ -40,8 +40,8 @@ uint64_t kv_saved_bytes(const struct kv *kv);
 
 /* A store's size, for any thread. */
 struct kv_size {
-    _Atomic uint64_t keys;
-    _Atomic uint64_t memory;
+    _Alignas(8) _Atomic uint64_t keys; /* GCC before 11 aligns it less strictly on i386 */
+    _Alignas(8) _Atomic uint64_t memory;
 };
 
 /* Makes the store update *size, which is retained, after each batch and each snapshot that it loads. */
