@@ -69,7 +69,7 @@ dgraft_add_script(cluster/faults system 60 tests/system/cluster/drawn ${cluster}
 dgraft_add_script(cluster/operator system 60 tests/system/cluster/drawn --operator ${cluster})
 dgraft_add_script(network system 150 ${if_permitted} ${namespaces} -- tests/system/network/run --count 4 --build ${build}
     NEEDS raftd raftctl dgraft_relay forwarded_load caller_service caller_client PROPERTIES PROCESSORS 3)
-dgraft_add_script(platforms/others system 900 tests/delivery/platforms/run i386 mixed PROPERTIES RUN_SERIAL ON)
+dgraft_add_script(platforms/others system 900 tests/delivery/platforms/run i386 python mixed PROPERTIES RUN_SERIAL ON)
 dgraft_add_script(web/promtool system 10 tests/system/prometheus/run $<TARGET_FILE:replica_metrics>)
 dgraft_add_script(web/clients system 30 python3 -B tests/system/web/real_clients.py ${raftctl} ${raftd})
 dgraft_add_script(web/faults system 100 ${staged_faults} PROPERTIES PROCESSORS 3)
