@@ -41,7 +41,11 @@ static bool socket_address_text(const struct dgraft_address *address, char *text
         struct sockaddr_in6 six;
         memcpy(&six, address->bytes, sizeof six);
         if (six.sin6_family == AF_INET6 && inet_ntop(AF_INET6, &six.sin6_addr, host, sizeof host) != NULL) {
-            snprintf(text, text_bytes, "[%s]:%u", host, (unsigned)ntohs(six.sin6_port));
+            char zone[12] = ""; /* without it, a link-local address may lead to another interface */
+            if (six.sin6_scope_id != 0) {
+                snprintf(zone, sizeof zone, "%%%u", (unsigned)six.sin6_scope_id);
+            }
+            snprintf(text, text_bytes, "[%s%s]:%u", host, zone, (unsigned)ntohs(six.sin6_port));
             return true;
         }
     }

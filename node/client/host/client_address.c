@@ -47,12 +47,12 @@ enum dgraft_status dgraft_client_address_read(const char *text, struct dgraft_ad
     char host[DGRAFT_ADDRESS_TEXT_BYTES];
     char numbers[DGRAFT_ADDRESS_TEXT_BYTES + 16];
     const char *port = split_host_port(text, host);
-    if (port == NULL || is_numeric(host)) {
+    const bool names_interface = dgraft_names_interface(text);
+    if (port == NULL || (!names_interface && is_numeric(host))) {
         dgraft_address_normalize(text, numbers, sizeof numbers); /* a server may send an address from its log */
-        const enum dgraft_status status = dgraft_udp_resolve(numbers, out, why, why_bytes);
-        return status == DGRAFT_OK && dgraft_names_interface(text) ? DGRAFT_STATUS_NOT_FOUND : status;
+        return dgraft_udp_resolve(numbers, out, why, why_bytes);
     }
-    if (strchr(host, ':') != NULL) {
+    if (!names_interface && strchr(host, ':') != NULL) {
         (void)snprintf(why, why_bytes, "%.80s is not an address: an IPv6 address is written [ADDRESS]:PORT", text);
         return DGRAFT_STATUS_ADDRESS;
     }

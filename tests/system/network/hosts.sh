@@ -274,9 +274,11 @@ case_a_link_local_interface_is_made_again() {
         ip -n h$n address add fe80::$n/64 dev eth0 nodad
         on $n raftctl format n$n --cluster local --node $n --members "$members"
     done
-    launch_on 1 "$raftd" n1
-    launch_on 2 "$raftd" n2
-    launch_on 3 "$raftd" n3 --listen '[::]:7001'
+    ip -n h3 link add other up type veth peer name other-end # where an address without its zone would lead
+    ip -n h3 link set other-end up
+    launch_on 1 "$raftd" n1 --leaders 1
+    launch_on 2 "$raftd" n2 --leaders 1
+    launch_on 3 "$raftd" n3 --leaders 1 --listen '[::]:7001'
     on 1 raftctl status --wait --timeout 60
 
     for n in 2 3; do
