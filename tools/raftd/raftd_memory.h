@@ -4,7 +4,11 @@
 
 #include <stdint.h>
 
-/* Returns the lowest of: the machine's memory, that of the NUMA nodes which the process may use, the limits of its
+/* A 32-bit process may have only 2 GiB of addresses. The store's arrays (kv_heap.h) grow by moving to a free range of
+ * their new size, which they find only while most of the addresses are free. */
+#define RAFTD_32_BIT_BYTES (UINT64_C(512) << 20)
+
+/* Returns the lowest of: that, the machine's memory, that of the NUMA nodes which the process may use, the limits of its
  * control groups, RLIMIT_AS, RLIMIT_DATA, and what strict overcommit has left. The last three count memory that is
  * mapped but unused, so the present mappings and the stacks of `threads` further threads are subtracted from them.
  * `root` is put before /proc and /sys: "", except in tests. */

@@ -130,7 +130,11 @@ static void put(struct kv *kv, const struct kv_command *command)
                                  .key_bytes = command->key_bytes,
                                  .value_bytes = command->value_bytes};
     if (!kv_items_put(kv->items, &pair)) {
-        (void)fprintf(stderr, "kv: out of memory while applying: a state machine that cannot go on ends its process\n");
+        (void)fprintf(stderr, "kv: out of %s for a store of %llu MiB. The log is intact and needs no restore: %s\n",
+                      sizeof(void *) < 8 ? "memory or of 32-bit addresses" : "memory",
+                      (unsigned long long)(kv_items_bytes(kv->items) >> 20),
+                      sizeof(void *) < 8 ? "start this member with 64 bits and enough memory"
+                                         : "give this member more memory");
         abort();
     }
 }
