@@ -95,14 +95,9 @@ static void *background_main(void *context)
 
 void dgraft_background_init(struct background_thread *background)
 {
-    pthread_condattr_t monotonic;
-    /* With these attributes they can fail only for lack of memory, which Linux does not need for them. */
     (void)pthread_mutex_init(&background->lock, NULL);
-    (void)pthread_condattr_init(&monotonic);
-    (void)pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    (void)pthread_cond_init(&background->wanted, &monotonic);
-    (void)pthread_cond_init(&background->measured, &monotonic);
-    (void)pthread_condattr_destroy(&monotonic);
+    dgraft_condition_init(&background->wanted);
+    dgraft_condition_init(&background->measured);
 }
 
 void dgraft_background_free(struct background_thread *background)

@@ -165,7 +165,6 @@ static void *search_main(void *context)
 static struct search *begin_search(const struct dgraft_members *members, dgraft_node_id self)
 {
     struct search *search = calloc(1, sizeof *search);
-    pthread_condattr_t monotonic;
     pthread_t thread;
     if (search == NULL) {
         return NULL;
@@ -176,10 +175,7 @@ static struct search *begin_search(const struct dgraft_members *members, dgraft_
     search->self = self;
     search->families = FAMILY_BOTH;
     (void)pthread_mutex_init(&search->lock, NULL);
-    (void)pthread_condattr_init(&monotonic);
-    (void)pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    (void)pthread_cond_init(&search->ended, &monotonic);
-    (void)pthread_condattr_destroy(&monotonic);
+    dgraft_condition_init(&search->ended);
     if (dgraft_thread_create(&thread, NULL, search_main, search) != 0) {
         free(search);
         return NULL;

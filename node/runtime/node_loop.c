@@ -443,7 +443,6 @@ static void *recorder_main(void *context)
 enum dgraft_status dgraft_loop_open(struct node_loop *loop)
 {
     pthread_mutexattr_t recursive;
-    pthread_condattr_t monotonic;
     loop->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     if (loop->wake_fd < 0) {
         return DGRAFT_STATUS_IO;
@@ -460,10 +459,7 @@ enum dgraft_status dgraft_loop_open(struct node_loop *loop)
     (void)pthread_mutexattr_destroy(&recursive);
     (void)pthread_mutex_init(&loop->recorder_lock, NULL);
     (void)pthread_mutex_init(&loop->published_lock, NULL);
-    (void)pthread_condattr_init(&monotonic);
-    (void)pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    (void)pthread_cond_init(&loop->recorder_ends, &monotonic);
-    (void)pthread_condattr_destroy(&monotonic);
+    dgraft_condition_init(&loop->recorder_ends);
     dgraft_background_init(&loop->background);
     return DGRAFT_OK;
 }

@@ -35,3 +35,13 @@ int dgraft_thread_create(pthread_t *thread, const pthread_attr_t *attributes, vo
     (void)pthread_attr_destroy(&standard);
     return error;
 }
+
+void dgraft_condition_init(pthread_cond_t *condition)
+{
+    /* These can fail only for lack of memory, which Linux does not need for them. */
+    pthread_condattr_t monotonic;
+    (void)pthread_condattr_init(&monotonic);
+    (void)pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
+    (void)pthread_cond_init(condition, &monotonic);
+    (void)pthread_condattr_destroy(&monotonic);
+}

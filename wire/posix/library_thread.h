@@ -9,6 +9,9 @@
 /* As pthread_create. */
 int dgraft_thread_create(pthread_t *thread, const pthread_attr_t *attributes, void *(*run)(void *), void *context);
 
+/* Initializes a condition whose timed waits use CLOCK_MONOTONIC. musl has no pthread_cond_clockwait. */
+void dgraft_condition_init(pthread_cond_t *condition);
+
 /* Enclose a call of another library that may start threads: these inherit the signal mask. */
 void dgraft_signals_block(sigset_t *before);
 void dgraft_signals_restore(const sigset_t *before);

@@ -2,6 +2,7 @@
 #include "dispatcher.h"
 
 #include "brief_poll.h"
+#include "library_thread.h"
 #include "time_units.h"
 
 #include <assert.h>
@@ -53,8 +54,8 @@ bool dgraft_dispatcher_open(struct dispatcher *dispatcher, struct dispatcher_hos
                                       .host = host,
                                       .shared = {.call = call_for_driver, .context = dispatcher},
                                       .thread = own_number(),
-                                      .lock = PTHREAD_MUTEX_INITIALIZER,
-                                      .changed = PTHREAD_COND_INITIALIZER};
+                                      .lock = PTHREAD_MUTEX_INITIALIZER};
+    dgraft_condition_init(&dispatcher->changed);
     return true;
 }
 
@@ -121,7 +122,7 @@ static bool await_stage(struct dispatcher *dispatcher, enum dispatch_stage stage
     int error = 0;
     (void)pthread_mutex_lock(&dispatcher->lock);
     while (error == 0 && atomic_load(&dispatcher->shared.stage) != stage && atomic_load(&dispatcher->wakes) == wakes) {
-        error = pthread_cond_clockwait(&dispatcher->changed, &dispatcher->lock, CLOCK_MONOTONIC, &until);
+        error = pthread_cond_timedwait(&dispatcher->changed, &dispatcher->lock, &until);
     }
     (void)pthread_mutex_unlock(&dispatcher->lock);
     return atomic_load(&dispatcher->shared.stage) == stage;

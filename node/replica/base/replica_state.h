@@ -144,9 +144,8 @@ static inline const struct node_system *dgraft_replica_simulation(const struct d
     return system != NULL && system->await_turn != NULL ? system : NULL;
 }
 
-/* Makes a condition for dgraft_replica_wait, which waits for it with a lock held, until a time at most; UINT64_MAX:
- * none. It may return early. */
-void dgraft_replica_condition(pthread_cond_t *condition);
+/* Waits for a condition from dgraft_condition_init with a lock held, until a time at most; UINT64_MAX: none. It may
+ * return early. */
 void dgraft_replica_wait(const struct dgraft_replica *replica, pthread_cond_t *condition, pthread_mutex_t *lock,
                          dgraft_time_ns until_ns);
 

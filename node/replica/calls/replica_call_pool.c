@@ -1,4 +1,5 @@
 /* The structs of calls and the copies of their commands, which are used again and again (replica_call.h). */
+#include "library_thread.h"
 #include "replica_call.h"
 #include "sparse_memory.h"
 
@@ -19,7 +20,7 @@ bool dgraft_calls_open(struct dgraft_replica *replica)
     replica->callers = &replica->pool->callers;
     replica->pool->dispatcher = &replica->dispatcher;
     for (int slot = 0; slot < SLOT_KINDS; slot++) {
-        dgraft_replica_condition(&replica->pool->room[slot]);
+        dgraft_condition_init(&replica->pool->room[slot]);
     }
     return true;
 }

@@ -130,7 +130,6 @@ static void *look_up_all(void *context)
 static struct dgraft_udp_names *names_open(void)
 {
     struct dgraft_udp_names *names = calloc(1, sizeof *names);
-    pthread_condattr_t monotonic;
     pthread_attr_t detached;
     pthread_t thread;
     if (names == NULL) {
@@ -138,10 +137,7 @@ static struct dgraft_udp_names *names_open(void)
     }
 
     (void)pthread_mutex_init(&names->lock, NULL);
-    (void)pthread_condattr_init(&monotonic);
-    (void)pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    (void)pthread_cond_init(&names->changed, &monotonic);
-    (void)pthread_condattr_destroy(&monotonic);
+    dgraft_condition_init(&names->changed);
     (void)pthread_attr_init(&detached);
     (void)pthread_attr_setdetachstate(&detached, PTHREAD_CREATE_DETACHED);
     const int error = dgraft_thread_create(&thread, &detached, look_up_all, names);
