@@ -51,10 +51,13 @@ _Noreturn void plain_fail(const char *file, int line, const char *expected, cons
 #define cr_assert_geq(a, b, ...)          PLAIN_CHECK((a) >= (b), #a " >= " #b, __VA_ARGS__)
 #define cr_assert_str_eq(a, b, ...)       PLAIN_CHECK(strcmp(a, b) == 0, #a " reads " #b, __VA_ARGS__)
 #define cr_assert_str_neq(a, b, ...)      PLAIN_CHECK(strcmp(a, b) != 0, #a " does not read " #b, __VA_ARGS__)
+#define cr_assert_str_empty(a, ...)       PLAIN_CHECK((a)[0] == 0, #a " is empty", __VA_ARGS__)
 #define cr_assert_arr_eq(a, b, n, ...)    PLAIN_CHECK(memcmp(a, b, n) == 0, #a " has the bytes of " #b, __VA_ARGS__)
 #define cr_assert_fail(...)               PLAIN_CHECK(false, "not to come here", __VA_ARGS__)
 #define cr_expect                         cr_assert
 #define cr_expect_eq                      cr_assert_eq
+#define cr_expect_lt                      cr_assert_lt
+#define cr_expect_gt                      cr_assert_gt
 #define cr_log_info(...)                  ((void)printf(__VA_ARGS__), (void)putchar('\n'))
 #define cr_log_error                      cr_log_info
 
