@@ -258,6 +258,7 @@ Test(cached_writes, fill_a_block_that_they_begin_so_that_it_need_not_be_read)
     end();
 }
 
+#ifndef PLAIN_CHECK /* that runner is for qemu-user, which ignores MADV_DONTFORK */
 Test(direct_writes, have_a_buffer_that_no_child_inherits)
 {
     int status = 0;
@@ -274,3 +275,4 @@ Test(direct_writes, have_a_buffer_that_no_child_inherits)
     cr_assert_eq(status, 0);
     end();
 }
+#endif
