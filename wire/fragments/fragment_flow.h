@@ -35,12 +35,14 @@ struct dgraft_flow {
     bool crowded;               /* another path has overflowed a queue that this one may share: set by the owner */
     bool shared;                /* messages are under way on other paths, too: set by the owner */
     dgraft_time_ns variation_ns;
-    dgraft_time_ns wait_ns; /* how long to wait for an acknowledgement, before doubling */
-    uint32_t doublings;     /* how often the wait was doubled since a round trip was last measured */
-    uint64_t probe_order;   /* datagrams from this one on were sent after the last timeout */
-    bool suspect;           /* the round trip was measured while the receiver was silent for long */
-    dgraft_time_ns sure_ns; /* then the wait from before, which holds until the next timeout; 0: use wait_ns */
-    uint32_t silences;      /* timeouts in a row */
+    dgraft_time_ns wait_ns;    /* how long to wait for an acknowledgement, before doubling */
+    uint32_t doublings;        /* how often the wait was doubled since a round trip was last measured */
+    uint64_t probe_order;      /* datagrams from this one on were sent after the last timeout */
+    bool suspect;              /* the round trip was measured while the receiver was silent for long */
+    dgraft_time_ns sure_ns;    /* then the wait from before, which holds until the next timeout; 0: use wait_ns */
+    uint32_t silences;         /* timeouts in a row */
+    dgraft_time_ns held_ns;    /* the longest round trip for which the path has lately held datagrams; 0: none */
+    dgraft_time_ns held_at_ns; /* when it last did so */
 };
 
 /* Returns how large the window may become on the fastest path, so that the buffers of sockets can hold it. */
@@ -97,6 +99,13 @@ void dgraft_flow_reordered(struct dgraft_flow *flow, const struct dgraft_flow_bo
  * measured as if it were the first (RFC 6298 §5). */
 void dgraft_flow_measured(struct dgraft_flow *flow, const struct dgraft_flow_bounds *bounds, uint64_t order,
                           dgraft_time_ns trip_ns);
+
+/* Handles an acknowledgement before its pieces: the oldest of them was first sent trip_ns ago, and the last datagram
+ * quiet_ns ago. After a loss, the acknowledgement follows the repetition within a usual round trip. If it comes later,
+ * the path has held the datagrams, as Wi-Fi does. For a while, such a delay then counts neither as a loss nor as a
+ * queue. */
+void dgraft_flow_check_held(struct dgraft_flow *flow, dgraft_time_ns now_ns, dgraft_time_ns trip_ns,
+                            dgraft_time_ns quiet_ns);
 
 /* Returns after what time a datagram that a later one has overtaken is regarded as lost (RFC 9002 §6.1.2). */
 dgraft_time_ns dgraft_flow_late(const struct dgraft_flow *flow);

@@ -20,6 +20,8 @@ struct bench {
     size_t incoming_bytes_max_seen;
     uint32_t order[LOSSY_MESSAGES];
     uint32_t delivered_total;
+    dgraft_time_ns hold_ns; /* the network delivers for so long, and then holds its datagrams for as long; 0: never */
+    dgraft_time_ns lossless_from_ns; /* 0: never */
 };
 
 static dgraft_time_ns give_up_ns = 30 * SECOND;
@@ -96,6 +98,13 @@ static size_t window_most(const struct lossy_net *net)
     return WINDOW * (1 + 4 * 2 * (size_t)(net->latency_ns + net->jitter_ns) / MS);
 }
 
+/* Returns when the network delivers a datagram that is due at this time. */
+static dgraft_time_ns released_at(const struct bench *bench, dgraft_time_ns at_ns)
+{
+    const bool is_held = bench->hold_ns != 0 && at_ns != UINT64_MAX && at_ns / bench->hold_ns % 2 == 1;
+    return is_held ? (at_ns / bench->hold_ns + 1) * bench->hold_ns : at_ns;
+}
+
 /* Runs until nothing is under way any more. */
 static void run(struct bench *bench)
 {
@@ -103,7 +112,7 @@ static void run(struct bench *bench)
     for (;;) {
         struct dgraft_datagram datagram;
         int to = 0;
-        while (lossy_take(net, &datagram, &to)) {
+        while (released_at(bench, net->now_ns) == net->now_ns && lossy_take(net, &datagram, &to)) {
             struct dgraft_datagram message;
             enum dgraft_refusal refusal = DGRAFT_ACCEPT;
             if (dgraft_fragments_receive(bench->sides[to], net->now_ns, &datagram, &message, &refusal)) {
@@ -123,12 +132,15 @@ static void run(struct bench *bench)
             cr_assert(wake > net->now_ns);
             next = wake < next ? wake : next;
         }
-        const dgraft_time_ns arrival = lossy_next(net);
+        const dgraft_time_ns arrival = released_at(bench, lossy_next(net));
         next = arrival < next ? arrival : next;
         if (next == UINT64_MAX) {
             break;
         }
         net->now_ns = next;
+        if (bench->lossless_from_ns != 0 && next >= bench->lossless_from_ns) {
+            net->loss_percent = 0;
+        }
     }
     cr_assert(net->burst_bytes_max <= 60 * 1024);
     cr_assert(net->burst_count_max <= 64);
@@ -380,4 +392,24 @@ Test(fragments, send_a_peer_nothing_twice_before_its_long_round_trip_is_known)
     }
     cr_assert(bench->delivered_total == 5 && pieces_sent_again(bench) == 0);
     bench_close(bench);
+}
+
+/* As on Wi-Fi. The first losses make the window small, and so most round trips short. Each hold then outlasts the wait
+ * that they suggest. */
+Test(fragments, regain_their_window_if_the_network_often_holds_datagrams)
+{
+    dgraft_time_ns total_ns = 0;
+    for (uint64_t seed = 1; seed <= 5; seed++) {
+        struct bench *bench = bench_open(seed, 1400);
+        const dgraft_time_ns begun_ns = bench->net.now_ns;
+        bench->hold_ns = 25 * MS;
+        bench->net.loss_percent = 4;
+        bench->lossless_from_ns = begun_ns + 100 * MS;
+        send_message(bench, 1, 4 * MIB);
+        run(bench);
+        cr_assert_eq(bench->delivered[1], 1);
+        total_ns += bench->delivered_ns[1] - begun_ns;
+        bench_close(bench);
+    }
+    cr_assert_lt(total_ns, 2500 * MS, "%u ms", (unsigned)(total_ns / MS));
 }
