@@ -116,6 +116,7 @@ static void add_member(struct dgraft_json *json, const struct admin_status *stat
     dgraft_json_boolean(json, "diverted", dgraft_node_set_has(status->driver->diverted, member->id));
     const uint64_t version = status->driver->versions[member - status->driver->members.items];
     add_known(json, "understands", version != 0 ? &version : NULL);
+    dgraft_json_boolean(json, "too_slow", dgraft_node_set_has(status->driver->too_slow, member->id));
     dgraft_json_end_object(json);
 }
 

@@ -95,6 +95,7 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     status->snapshot_failed = driver->base.health.save_failed;
     status->own_files_fill = driver->health_tracker.room.own_files_fill;
     status->snapshot_hindrance = dgraft_bound_hindrance(&driver->snapshotter, status);
+    status->too_slow = driver->snapshotter.restarts.twice;
     status->snapshot_advanced_at_ns = driver->health_tracker.snapshot.advanced_at_ns;
     status->entries_refused = driver->counts.appends_cut + driver->forwarder.refusals;
     status->version = dgraft_applier_known_version(&driver->applier);

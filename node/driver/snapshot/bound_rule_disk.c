@@ -95,8 +95,7 @@ struct bound_verdict dgraft_bound_decide_on_disk(const struct bound_facts *facts
     /* The snapshot begins while there is room for the commands that arrive during it, and between large
      * transactions if it can. */
     const uint64_t headroom = dgraft_min(share / 3, facts->state_bytes / 2 + 4 * facts->segment_bytes);
-    const bool is_long = facts->end - facts->after_snapshot >= share - headroom && facts->staged_bytes == 0;
     verdict.is_full = facts->end - facts->begin >= share;
-    verdict.is_due = (is_long || verdict.is_full) && facts->after_applied > facts->after_snapshot;
+    dgraft_bound_decide_due(facts, facts->staged_bytes == 0 ? share - headroom : UINT64_MAX, &verdict);
     return verdict;
 }

@@ -52,6 +52,7 @@ void dgraft_snapshotter_adopt(struct snapshotter *snapshotter, enum dgraft_snaps
     if (which == DGRAFT_SNAPSHOT_OWN || dgraft_quarantine_newest(snapshotter->quarantine) > replaced) {
         dgraft_quarantine_end_publish(snapshotter->quarantine, replaced);
         dgraft_retry_note_stored(snapshotter);
+        dgraft_restarts_note_snapshot(snapshotter);
         dgraft_snapshotter_reset_verify(snapshotter);
     }
 }

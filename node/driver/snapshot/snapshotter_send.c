@@ -56,6 +56,7 @@ static bool send_chunk(struct snapshotter *snapshotter, const struct dgraft_acti
     }
 
     snapshotter->stats.chunks_sent++;
+    dgraft_restarts_note_chunk(&snapshotter->restarts, send->receivers);
     uint8_t frame[DGRAFT_FRAME_HEAD_MAX];
     const struct iovec extras = {frame, dgraft_extras_encode_frame(snapshotter, send->receivers, frame)};
     dgraft_sender_send_payload(snapshotter->sender, send, &(struct iovec){snapshotter->chunk.bytes, chunk->bytes},

@@ -743,6 +743,8 @@ struct dgraft_driver_status {
     /* This node's files take more of its volume than is free, and other files take less than an eighth of it. So if
      * disk space is short, the volume is too small. */
     bool own_files_fill;
+    /* On a leader: followers that have twice had to begin again with a newer snapshot, and are still behind. */
+    dgraft_node_set too_slow;
 };
 
 /* Fills in the node's current status. Call it on the loop's thread. */

@@ -2,7 +2,7 @@
 """slow_follower.py BUILD: prints how long a put waits while a follower with a slow disk receives a snapshot.
 
 Three raftd each have a volume in memory. One client overwrites the state with values of 512 KiB, as fast as it can,
-until the leader has made its next snapshot.
+until the leader has made two more snapshots. Then the load ends, and the follower catches up.
 """
 
 import json
@@ -18,7 +18,7 @@ SLOW_DISK = {**os.environ, "LD_PRELOAD": str(BUILD / "tests/system/bench/libslow
 SIZES_MIB = [(64, 256), (64, 576), (64, 640), (128, 1280)]  # of the state and the volume
 
 
-def longest_put(state_mib, volume_mib):
+def measure(state_mib, volume_mib):
     with Nodes(BUILD / "tools/raftctl/raftctl", BUILD / "tools/raftd/raftd") as room:
         def ask(*words, node=1, **options):
             return room.raftctl(*words, "--servers", room.at[node], "--timeout", 200, **options)
@@ -47,13 +47,17 @@ def longest_put(state_mib, volume_mib):
         room.start(3, "--leaders", 1, env=SLOW_DISK)
         until("node 3 to start", lambda: "ready" in room.log("n3"))
         until("the transfer", lambda: snapshots(3)["receiving"])
-        sent, longest = snapshots(1)["index"], 0
-        while snapshots(1)["index"] == sent:
+        made, longest = snapshots(1)["made"], 0
+        while snapshots(1)["made"] < made + 2:
             longest = max(longest, *map(put, keys))
-        return longest
+
+        ended = time.monotonic()
+        ask("status", "--wait")
+        return longest, time.monotonic() - ended
 
 
 use_own_mounts()
-print("| state | volume | longest put |")
+print("| state | volume | longest put | catching up afterwards |")
 for state, volume in SIZES_MIB:
-    print(f"| {state} MiB | {volume:,} MiB | {longest_put(state, volume):.1f} s |", flush=True)
+    put_s, catch_up_s = measure(state, volume)
+    print(f"| {state} MiB | {volume:,} MiB | {put_s:.2f} s | {catch_up_s:.0f} s |", flush=True)

@@ -184,6 +184,7 @@ struct status_cause {
     bool own_files_fill;   /* DISK_FULL, DISK_SHORT, SNAPSHOT_FAILED: there are hardly any other files to remove */
     bool has_other_disk;   /* ELSEWHERE, LEADER_HIDDEN: a node with another disk answers at `address` */
     bool is_catching_up;   /* BEHIND: it has applied entries since the first poll */
+    bool is_too_slow;      /* BEHIND: the leader has restarted its transfer twice */
     bool is_mutual;        /* CUT_APART: it does not hear `peer` either */
     bool is_replacement;   /* EMPTY: it replaces a member's disk */
     bool is_volume;        /* STORE_FULL, STORE_FILLS: the limit is that of a volume, and not of memory */

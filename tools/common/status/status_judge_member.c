@@ -173,6 +173,7 @@ static bool judge_log(struct status_check *check, const struct status_row *row, 
     const uint64_t acknowledged =
         leader_first != NULL && leader_first->term == row->term ? status_number(member_first, "match") : 0;
     const uint64_t wanted = best_first != NULL ? best_first->commit : leader->commit;
+    const bool is_too_slow = status_flag(member, "too_slow"); /* each snapshot takes it past that index */
     struct status_cause cause = {.node = row->node, .since_ms = STATUS_UNKNOWN_MS};
 
     /* A leader has everything that was committed in its own term and in older ones [§3.6.3]. */
@@ -187,10 +188,11 @@ static bool judge_log(struct status_check *check, const struct status_row *row, 
     } else if (json_is_false(json_object_get(member, "reachable"))) {
         cause.kind = STATUS_CAUSE_UNHEARD;
         cause.since_ms = status_since(member, "heard_ms");
-    } else if (row->applied < wanted && !status_row_blames(row, "stuck")) {
+    } else if ((row->applied < wanted || is_too_slow) && !status_row_blames(row, "stuck")) {
         cause.kind = STATUS_CAUSE_BEHIND;
-        cause.count = dgraft_max(leader->commit, wanted) - row->applied;
+        cause.count = dgraft_sub_or_zero(dgraft_max(leader->commit, wanted), row->applied);
         cause.is_catching_up = row_first != NULL && row_first->applied < row->applied;
+        cause.is_too_slow = is_too_slow;
     } else {
         return true;
     }

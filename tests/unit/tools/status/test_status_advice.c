@@ -214,3 +214,17 @@ Test(status_advice, writes_have_stopped_if_the_log_of_the_leader_of_raftd_has_no
     cr_assert_eq(nodes_with(STATUS_CAUSE_DISK_SHORT), 12, "%s", verdict);
     cr_assert_eq(status_writes_of(&judged, &since_ms), STATUS_WRITES_STOPPED);
 }
+
+Test(status_advice, a_member_that_is_too_slow_gets_a_remedy)
+{
+    change(3, "{\"commit\":2,\"applied\":2,\"last\":2,\"kv\":{\"applied\":2,\"hash\":\"y\"}}");
+    cr_assert_eq(nodes_with(STATUS_CAUSE_BEHIND), 3, "%s", verdict);
+    cr_assert_null(strstr(verdict, "load"), "%s", verdict);
+
+    json_object_set_new(json_array_get(json_object_get(view.rows[0].json, "members"), 2), "too_slow", json_true());
+    cr_assert_eq(nodes_with(STATUS_CAUSE_BEHIND), 3, "%s", verdict);
+    cr_assert_not_null(strstr(verdict, "reduce the load"), "%s", verdict);
+
+    change(3, "{\"commit\":9,\"applied\":9,\"last\":9,\"kv\":{\"applied\":9,\"hash\":\"x\"}}"); /* by a snapshot */
+    cr_assert_eq(nodes_with(STATUS_CAUSE_BEHIND), 3, "%s", verdict);
+}

@@ -61,6 +61,9 @@ static bool limit_volumes(struct sim_volume_trial *trial, uint64_t old_segment_b
         struct sim_node *node = sim_volume_first(trial, left);
         while (dgraft_driver_fill(node->driver)) { /* removes the spares that a larger disk had room for */
         }
+        if (dgraft_sim_disk_taken_bytes(node->disk) > trial->volume_bytes) {
+            trial->crowded |= dgraft_node_set_of(node->id); /* by the history of that disk, so it begins full */
+        }
         sim_volume_limit(node, trial->volume_bytes);
         sim_stage_restart(node); /* it has set its bound on a larger disk */
     }

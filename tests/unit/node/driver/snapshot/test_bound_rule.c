@@ -113,3 +113,15 @@ Test(bound_rule, tells_other_members_early_after_a_failure_and_at_the_bound_afte
     cr_assert_eq(dgraft_bound_decide(&facts).notice_end, BEGIN + 15000 - 2500 - 15000 / 4 - 500);
     cr_assert(dgraft_bound_decide(&facts).all_terms_pass);
 }
+
+Test(bound_rule, is_overdue_only_by_the_applied_entries)
+{
+    struct bound_facts facts = log_of(4099);
+    cr_assert(dgraft_bound_decide(&facts).is_due && !dgraft_bound_decide(&facts).is_overdue);
+    facts = log_of(4100);
+    cr_assert(dgraft_bound_decide(&facts).is_overdue);
+
+    facts = log_of(6000); /* it is full, and the majority needs a slow follower */
+    facts.after_applied = BEGIN + 3000;
+    cr_assert(dgraft_bound_decide(&facts).is_due && !dgraft_bound_decide(&facts).is_overdue);
+}

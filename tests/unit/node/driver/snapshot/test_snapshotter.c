@@ -434,6 +434,91 @@ Test(snapshots, do_not_restart_a_slow_transfer)
     rig_close(&cluster);
 }
 
+Test(snapshots, wait_for_a_follower_that_replays_the_log_after_its_transfer)
+{
+    const dgraft_node_id leader = leave_third_behind(50, 100);
+    cluster.cut = 0;
+    cr_assert(rig_settled(&cluster, 5000));
+    const uint64_t made = rig_status(&cluster, leader).snapshots.made;
+
+    cluster.nodes[leader].driver->base.options.snapshot_tail_bytes = 500;
+    cluster.nodes[3].stalls = true;
+    rig_commit(&cluster, 70);
+    rig_run(&cluster, 50);
+    cr_assert_eq(rig_status(&cluster, leader).snapshots.made, made);
+
+    cluster.nodes[3].stalls = false;
+    cr_assert(rig_settled(&cluster, 5000));
+    rig_run(&cluster, 50);
+    cr_assert_gt(rig_status(&cluster, leader).snapshots.made, made);
+    cr_assert_eq(rig_status(&cluster, 3).snapshots.installed, 1u);
+    rig_close(&cluster);
+}
+
+static unsigned slow_warnings;
+
+static void count_slow_warnings(void *context, enum dgraft_log_level level, const char *line)
+{
+    (void)context;
+    slow_warnings += level == DGRAFT_LOG_WARNING && strstr(line, "node 3 is too slow") != NULL;
+}
+
+/* The third stores a part of the newest snapshot. Then the log grows too long for the next one to wait. */
+static void outrun_transfer(dgraft_node_id leader)
+{
+    const uint64_t stored = rig_status(&cluster, 3).snapshots.chunks_stored;
+    const uint64_t made = rig_status(&cluster, leader).snapshots.made;
+    cluster.nodes[3].files_stall = false;
+    while (rig_status(&cluster, 3).snapshots.chunks_stored < stored + 12) {
+        rig_run(&cluster, 1);
+    }
+
+    cluster.nodes[3].files_stall = true;
+    rig_run(&cluster, 100);
+    while (rig_status(&cluster, leader).snapshots.made == made) {
+        rig_commit(&cluster, 10);
+    }
+}
+
+Test(snapshots, that_twice_restart_a_transfer_show_that_the_follower_is_too_slow)
+{
+    const dgraft_node_id leader = leave_third_behind(50, 100);
+    cluster.nodes[leader].driver->base.options.sink.log = count_slow_warnings;
+    cluster.cut = 0;
+    outrun_transfer(leader);
+    cr_assert(rig_status(&cluster, leader).too_slow == 0 && slow_warnings == 0);
+
+    for (int i = 0; i < 2; i++) {
+        outrun_transfer(leader);
+        cr_assert_eq(rig_status(&cluster, leader).too_slow, dgraft_node_set_of(3));
+        cr_assert_eq(slow_warnings, 1);
+    }
+
+    cluster.nodes[3].files_stall = false;
+    cr_assert(rig_settled(&cluster, 5000));
+    rig_run(&cluster, 2100);
+    cr_assert_eq(rig_status(&cluster, leader).too_slow, 0);
+    rig_close(&cluster);
+}
+
+Test(snapshots, do_not_blame_a_follower_that_had_caught_up_and_was_stopped)
+{
+    const dgraft_node_id leader = leave_third_behind(50, 100);
+    cluster.nodes[leader].driver->base.options.sink.log = count_slow_warnings;
+    cluster.nodes[leader].driver->base.options.snapshot_tail_bytes = 500;
+    for (int i = 0; i < 3; i++) {
+        cluster.cut = 0;
+        cluster.nodes[3].stalls = false;
+        cr_assert(rig_settled(&cluster, 5000));
+        rig_run(&cluster, 2100);
+
+        cluster.nodes[3].stalls = true;
+        rig_commit(&cluster, 1100);
+    }
+    cr_assert(rig_status(&cluster, leader).too_slow == 0 && slow_warnings == 0);
+    rig_close(&cluster);
+}
+
 /* So a backup every minute does not keep a slow follower from ever being complete. */
 Test(snapshots, that_are_requested_repeatedly_do_not_restart_a_slow_transfer)
 {
