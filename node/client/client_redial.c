@@ -4,8 +4,15 @@
  * off. The client waits longer only for a link that has relayed something. */
 #include "client_state.h"
 
+#include "min_max.h"
+
 /* Longer than most elections, during which a new link might lead to the failed leader. */
 #define CUT_OFF_NS (2 * NS_PER_S)
+
+/* While the cluster has no leader, all clients of a balancer dial again and again, and each dial lengthens its queue. So
+ * a link is kept this many times as long as it took to get, unless its member names a leader. */
+#define KEPT_TIMES  3u
+#define KEPT_MAX_NS (15 * NS_PER_S)
 
 /* Returns the given server whose link carries this address; NULL: none. */
 static struct client_server *find_given(struct client_engine *client, const struct dgraft_address *address)
@@ -47,6 +54,12 @@ void dgraft_client_redial_hear(struct client_engine *client, const struct dgraft
     }
 
     struct client_gateway *gateway = &given->gateway;
+    if (gateway->hung_up_at_ns != 0) {
+        const dgraft_time_ns now_ns = client_now(client);
+        gateway->kept_until_ns = now_ns + dgraft_min(KEPT_TIMES * (now_ns - gateway->hung_up_at_ns), KEPT_MAX_NS);
+        gateway->hung_up_at_ns = 0;
+    }
+
     if (!client_is_relayed(source)) {
         gateway->member = node;
     } else if (node != gateway->member) {
@@ -65,11 +78,16 @@ void dgraft_client_redial_end(struct client_engine *client)
     }
 }
 
+static bool is_kept(const struct client_gateway *gateway, dgraft_time_ns now_ns)
+{
+    return gateway->leader == 0 && now_ns < gateway->kept_until_ns;
+}
+
 /* Returns whether only a new link to the only given server is likely to reach the leader. */
 static bool is_dead_end(const struct client_engine *client, dgraft_time_ns now_ns)
 {
     const struct client_gateway *gateway = &client->servers.items[0].gateway;
-    if (client->servers.given_count != 1 || gateway->missed_since_ns == 0) {
+    if (client->servers.given_count != 1 || gateway->missed_since_ns == 0 || is_kept(gateway, now_ns)) {
         return false;
     }
     if (!dgraft_client_has_relay(client)) {
@@ -91,7 +109,7 @@ bool dgraft_client_redial_draws(const struct client_engine *client, dgraft_time_
 
 static void hang_up(struct client_engine *client, struct client_server *given, dgraft_time_ns now_ns)
 {
-    given->gateway = (struct client_gateway){.member_before = given->gateway.member};
+    given->gateway = (struct client_gateway){.member_before = given->gateway.member, .hung_up_at_ns = now_ns};
     for (unsigned i = 0; i < given->found_count; i++) {
         dgraft_client_socket_hang_up(client, &given->addresses[i]);
         given->route.states[i] = ROUTE_UNTRIED;
@@ -112,6 +130,9 @@ static bool seems_cut_off(const struct client_engine *client, const struct clien
     const dgraft_time_ns since_ns = given->gateway.missed_since_ns;
     if (since_ns == 0 || now_ns < since_ns + CUT_OFF_NS || given->route.member != 0) {
         return false; /* a member's own address always leads to that member */
+    }
+    if (is_kept(&given->gateway, now_ns)) {
+        return false;
     }
 
     struct dgraft_fragments_stats stats;

@@ -33,6 +33,8 @@ struct client_gateway {
     dgraft_node_id leader;          /* that it has named last; 0: none */
     dgraft_time_ns missed_since_ns; /* when it first answered without leading to the leader; 0: it leads there */
     bool has_relayed;               /* an answer of another member */
+    dgraft_time_ns hung_up_at_ns;   /* the last link was ended then, and no member has answered since; 0: one has */
+    dgraft_time_ns kept_until_ns;   /* until then, this link is not ended for want of a leader */
 };
 
 struct client_server {
