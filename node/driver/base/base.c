@@ -177,11 +177,6 @@ dgraft_time_ns dgraft_base_clock_ns(const struct base *base)
     return base->options.clock != NULL ? base->options.clock(base->options.clock_context) : 0;
 }
 
-dgraft_time_ns dgraft_base_machine_clock_ns(const struct base *base)
-{
-    return dgraft_base_clock_ns(base) - dgraft_machine_waited_ns(&base->options.machine);
-}
-
 void dgraft_base_time_callback(struct base *base, enum callback_kind kind, dgraft_time_ns began_ns)
 {
     dgraft_metrics_time_callback(&base->metrics, kind, dgraft_base_machine_clock_ns(base) - began_ns);

@@ -6,6 +6,7 @@
 #define DGRAFT_NODE_BASE_H
 
 #include "driver_private.h"
+#include "machine_stream.h"
 #include "marker_files.h"
 #include "metrics_record.h"
 #include "time_units.h"
@@ -127,7 +128,11 @@ static inline uint64_t dgraft_base_segment_bytes(const struct base *base)
 dgraft_time_ns dgraft_base_clock_ns(const struct base *base);
 /* The same, but it stands still while a call waits for the program's thread. A smaller batch would wait just as long,
  * and the program's functions are not to blame. */
-dgraft_time_ns dgraft_base_machine_clock_ns(const struct base *base);
+static inline dgraft_time_ns dgraft_base_machine_clock_ns(const struct base *base)
+{
+    return dgraft_base_clock_ns(base) - dgraft_machine_waited_ns(&base->options.machine);
+}
+
 /* Counts the time since a reading of the second clock as spent in a function of the program. */
 void dgraft_base_time_callback(struct base *base, enum callback_kind kind, dgraft_time_ns began_ns);
 /* Returns the size of the memory chunks that hold records: smaller for a node with a small cache. */

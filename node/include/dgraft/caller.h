@@ -32,9 +32,9 @@
  * then opens a new session anyway. After an earlier eviction, a command that is not answered at once may end as
  * UNKNOWN, and its retry as GIVEN_UP.
  *
- * Overload: there are no quotas or rate limits, so calls queue up. A caller begins its calls in order. Once calls time
- * out, and the oldest has spent half of its time in the queue, it begins the newest first. So it keeps working, and the
- * older calls end as NOT_DONE without being sent. docs/concepts.md has the limits of this.
+ * Overload: there are no quotas or rate limits, so calls queue up. A caller begins its calls in order, and a command only
+ * if the earlier ones leave it enough time. Once calls time out, those that have waited for long end as NOT_DONE without
+ * being sent, so that the others are done. docs/concepts.md has the limits of this.
  *
  * The leader takes commands in order of arrival. It does the same with queries, until they queue for so long that their
  * callers give up; it then runs the newest first. A member that receives more requests than it can read drops them, so

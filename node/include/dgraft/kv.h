@@ -28,8 +28,8 @@
  *
  * Threads: any number of threads may share a client, and their requests travel together. The client has threads of its
  * own only while it looks up names. A thread that is cancelled (pthread_cancel) during a call completes it. Signal
- * handlers must not call these functions. Calls beyond the limit wait in order. Once they time out there, the newest
- * begins first, so that an overloaded client keeps working.
+ * handlers must not call these functions. Calls beyond the limit wait in order. Once they time out, those that have
+ * waited for long end as NOT_DONE, so that an overloaded client keeps working.
  *
  * Processes: a client belongs to the process that opened it. In a child made by fork, calls end as NOT_DONE, and
  * dgraft_kv_stop and dgraft_kv_close do nothing: open another client there. The parent is not affected. */

@@ -1,4 +1,4 @@
-/* A caller whose calls keep arriving, on a virtual clock: its one OPEN, and the order of its queue. */
+/* A caller whose calls keep arriving, on a virtual clock: its one OPEN, and its queue. */
 #include "client_tasks.h"
 
 #include <caller_request.h>
@@ -161,6 +161,17 @@ Test(client_steady, an_overloaded_caller_does_what_it_can)
     const unsigned before = usual.ends[DGRAFT_REPLICA_DONE];
     offer_commands(&usual, 1000, 2);
     cr_assert_geq(usual.ends[DGRAFT_REPLICA_DONE] - before, 2 * CAPACITY * 9 / 10);
+    cr_assert_lt(10 * usual.ends[DGRAFT_REPLICA_UNKNOWN], usual.ends[DGRAFT_REPLICA_NOT_DONE]);
+}
+
+Test(client_steady, commands_that_wait_in_a_long_network_queue_are_not_repeated)
+{
+    cr_assert_eq(dgraft_caller_submit(caller, "x", 1, NULL), DGRAFT_REPLICA_DONE);
+    world.round_trip_ns = 900 * MS;
+    offer_commands(&usual, 10, 4);
+    const unsigned before = world.servers[1].requests;
+    offer_commands(&usual, 10, 10);
+    cr_assert_leq(world.servers[1].requests - before, 110);
 }
 
 /* The link carries twenty a second. Their fragments wait in order, also those of commands that have timed out. */

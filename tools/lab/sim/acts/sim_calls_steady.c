@@ -25,6 +25,8 @@ static void retry_or_count(struct sim_call *call)
     if (call->end == DGRAFT_REPLICA_DONE) {
         sim_steady_note_done(steady, call->operation->begun_ns);
     }
+    steady->unknown += call->end == DGRAFT_REPLICA_UNKNOWN;
+    steady->not_done += call->end == DGRAFT_REPLICA_NOT_DONE;
     sim_call_retry(call, TIMEOUT_MS);
 }
 
@@ -75,6 +77,8 @@ bool sim_calls_steady(struct sim_run *run)
                                               .capacity = CAPACITY,
                                               .timeout_ns = TIMEOUT_MS * NS_PER_MS,
                                               .recovery_s = RECOVERY_S,
+                                              .peak_times_max = 6,
+                                              .sheds_load = true,
                                               .context = &member,
                                               .begin_call = submit_command,
                                               .set_outage = set_outage,

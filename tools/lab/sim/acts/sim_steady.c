@@ -5,7 +5,8 @@
 
 #define TIMEOUT_MAX_S 2u
 #define BEFORE_S      3u
-#define PEAK_S        6u
+#define PEAK_S        8u
+#define JUDGED_S      2u /* at its end */
 #define FITTING_S     2u /* in a row */
 
 void sim_steady_note_done(struct sim_steady *steady, uint64_t begun_ns)
@@ -50,8 +51,14 @@ static bool survives_outage(struct sim_steady *steady, uint32_t rate)
 
 static bool survives_peak(struct sim_steady *steady)
 {
-    sim_trace_line(&steady->run->trace, 0, "steady: a peak begins");
-    if (!offer_calls(steady, 2 * steady->capacity, PEAK_S)) {
+    const uint32_t times = (uint32_t)sim_random_between(steady->random, 2, steady->peak_times_max);
+    sim_trace_line(&steady->run->trace, 0, "steady: a peak of %u times the capacity begins", times);
+    if (!offer_calls(steady, times * steady->capacity, PEAK_S - JUDGED_S)) {
+        return false;
+    }
+
+    steady->unknown = steady->not_done = 0;
+    if (!offer_calls(steady, times * steady->capacity, JUDGED_S)) {
         return false;
     }
 
@@ -59,6 +66,11 @@ static bool survives_peak(struct sim_steady *steady)
     if (steady->sheds_load && done < steady->capacity) {
         return sim_check_fail(&steady->run->check, "L-OVERLOAD: %u calls are done in two seconds, and %u could be",
                               done, 2 * steady->capacity);
+    }
+    if (steady->sheds_load && 2 * steady->unknown > steady->not_done) {
+        return sim_check_fail(&steady->run->check,
+                              "L-OVERLOAD: in two seconds, %u calls end as UNKNOWN and %u as NOT_DONE", steady->unknown,
+                              steady->not_done);
     }
     return true;
 }

@@ -3,7 +3,8 @@
  *
  *   L-STEADY    A load that fitted before the fault fits again soon after it: nine of ten new calls are done within
  *               their timeout.
- *   L-OVERLOAD  During a peak, a client still does half of what it can. A member need not: it keeps the order. */
+ *   L-OVERLOAD  In a lasting peak, a member or a client still does half of what it can, and two of three calls that
+ *               fail are NOT_DONE. */
 #ifndef SIM_STEADY_H
 #define SIM_STEADY_H
 
@@ -23,14 +24,18 @@ struct sim_steady {
     struct sim_run *run;
     struct sim_random *random;
     const uint64_t *now_ns;
-    uint32_t capacity;   /* how many calls a second the path carries */
-    uint64_t timeout_ns; /* of each call; at most two seconds */
-    uint32_t recovery_s; /* how long after the fault new calls may still fail */
-    bool sheds_load;     /* L-OVERLOAD applies */
+    uint32_t capacity;       /* how many calls a second the path carries */
+    uint64_t timeout_ns;     /* of each call; at most two seconds */
+    uint32_t recovery_s;     /* how long after the fault new calls may still fail */
+    uint32_t peak_times_max; /* the capacity */
+    bool sheds_load;         /* L-OVERLOAD applies */
     void *context;
     void (*begin_call)(void *context);
     void (*set_outage)(void *context, bool is_on);
     bool (*wait)(void *context, uint64_t duration_ns); /* returns false after a finding */
+
+    uint32_t unknown; /* the act counts the tries that end in these two ways */
+    uint32_t not_done;
 
     uint64_t origin_ns;
     uint32_t passed_s;

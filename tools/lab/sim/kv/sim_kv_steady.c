@@ -53,6 +53,8 @@ static void end_calls(struct sim_steady_kv *server)
         if (call->end == DGRAFT_KV_DONE) {
             sim_steady_note_done(&server->steady, call->begun_ns);
         }
+        server->steady.unknown += call->end == DGRAFT_KV_UNKNOWN;
+        server->steady.not_done += call->end == DGRAFT_KV_NOT_DONE;
 
         call->ask.outcome.answer = NULL;
         free(ended->answer);
@@ -109,6 +111,7 @@ bool sim_kv_survive_steady_load(struct sim_kv_client *client)
                                               .capacity = (uint32_t)(IN_FLIGHT * NS_PER_S / trip_ns),
                                               .timeout_ns = 2 * NS_PER_S,
                                               .recovery_s = RECOVERY_S,
+                                              .peak_times_max = 2,
                                               .sheds_load = world->block == 0, /* a new session takes round trips */
                                               .context = &server,
                                               .begin_call = begin_call,

@@ -66,6 +66,8 @@ static void end_try(struct sim_steady_caller *caller, struct steady_call *steady
     call->ask = steady_call->queued.request;
     const enum dgraft_replica_end end =
         sim_callers_judge_try(caller->client, call, steady_call->queued.answer, steady_call->queued.answer_bytes);
+    caller->steady.unknown += end == DGRAFT_REPLICA_UNKNOWN;
+    caller->steady.not_done += end == DGRAFT_REPLICA_NOT_DONE;
     if (end == DGRAFT_REPLICA_UNKNOWN && caller->retries) {
         queue_try(caller, steady_call);
         return;
@@ -137,6 +139,7 @@ bool sim_callers_survive_steady_load(struct sim_callers_client *client)
                                                   .capacity = (uint32_t)(IN_FLIGHT * NS_PER_S / trip_ns),
                                                   .timeout_ns = 2 * NS_PER_S,
                                                   .recovery_s = RECOVERY_S,
+                                                  .peak_times_max = 2,
                                                   .context = &caller,
                                                   .begin_call = begin_call,
                                                   .set_outage = set_outage,

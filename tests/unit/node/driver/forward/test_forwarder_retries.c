@@ -16,6 +16,8 @@ static struct rig_cluster cluster;
 static struct attempt attempts[TRIES_MAX];
 static uint32_t submitted;
 static uint32_t command_bytes = 8;
+static dgraft_time_ns timeout_ns;
+static dgraft_time_ns waited_ns;
 static dgraft_node_id leader;
 static dgraft_node_id follower;
 static dgraft_node_id third;
@@ -39,6 +41,8 @@ static struct attempt *submit(dgraft_node_id id, const struct attempt *earlier)
     attempt->command.pieces = &attempt->piece;
     attempt->command.piece_count = 1;
     attempt->command.ended = note_ended;
+    attempt->command.timeout_ns = timeout_ns;
+    attempt->command.waited_ns = waited_ns;
     if (earlier != NULL) {
         attempt->command.head = earlier->command.head;
         attempt->command.token = earlier->command.token;
@@ -146,21 +150,18 @@ Test(forwarder_retries, are_appended_if_the_copy_was_lost_with_its_leader)
     cr_assert_eq(cluster.nodes[follower].machine.count, count + 1);
 }
 
-Test(forwarder_retries, let_new_commands_pass_until_one_of_them_times_out)
+Test(forwarder_retries, let_new_commands_pass)
 {
     stall_followers(true);
     struct attempt *first = submit(leader, NULL);
     time_out(leader, first);
     struct attempt *retry = submit(leader, first);
     const struct attempt *passing = submit(leader, NULL);
-    time_out(leader, retry);
-    cr_assert_eq(atomic_load(&passing->command.state), COMMAND_SENT);
-
-    const struct attempt *held = submit(leader, NULL);
     rig_run(&cluster, 10);
-    cr_assert_eq(atomic_load(&held->command.state), COMMAND_UNSENT);
+    cr_assert(retry->command.is_parked);
+    cr_assert_eq(atomic_load(&passing->command.state), COMMAND_SENT);
     stall_followers(false);
-    cr_assert_lt(await_commit(passing), await_commit(held));
+    cr_assert_lt(await_commit(retry), await_commit(passing));
 }
 
 /* The retry's own copy is lost. Another command enters the stream after the barrier, and times out. */
@@ -196,27 +197,51 @@ Test(forwarder_retries, end_with_their_copy_even_if_their_barrier_is_lost)
     cr_assert(cluster.nodes[follower].driver->forwarder.sessions.barrier.closing);
 }
 
+/* The first command stays under way. */
 Test(forwarder_retries, withdrawn_commands_make_no_room_in_the_window)
 {
     enum { COUNT = 60 }; /* one session has room for them */
-    const struct forward_stream *stream = &cluster.nodes[follower].driver->forwarder.stream;
-    const uint64_t limit = stream->end + stream->window + 2 * LARGE_BYTES;
-    cluster.cut = dgraft_node_set_of(follower);
+    unsigned sent = 0;
+    stall_followers(true);
+    (void)submit(leader, NULL);
     command_bytes = LARGE_BYTES;
+    timeout_ns = 100 * RIG_MS;
     for (unsigned i = 0; i < COUNT; i++) {
-        struct attempt *attempt = submit(follower, NULL);
-        dgraft_driver_turn(cluster.nodes[follower].driver, cluster.now_ns, cluster.now_ns);
-        withdraw(follower, attempt);
+        struct attempt *attempt = submit(leader, NULL);
+        dgraft_driver_turn(cluster.nodes[leader].driver, cluster.now_ns, cluster.now_ns);
+        sent += atomic_load(&attempt->command.state) == COMMAND_SENT;
+        withdraw(leader, attempt);
     }
-    cr_assert_leq(stream->end, limit);
+    cr_assert(sent > 0 && sent < COUNT / 2, "%u were sent", sent);
 
-    cluster.cut = 0;
-    (void)await_commit(submit(follower, NULL));
+    stall_followers(false);
+    (void)await_commit(submit(leader, NULL));
 }
 
-/* Each call ends before the stream's timer does, and no other one keeps that timer running. */
+/* A refusal would make it GIVEN_UP. */
+Test(forwarder_retries, pass_the_cutoff_that_refuses_a_late_command)
+{
+    timeout_ns = 900 * RIG_MS;
+    (void)await_commit(submit(leader, NULL));
+    stall_followers(true);
+    struct attempt *first = submit(leader, NULL);
+    rig_run(&cluster, 10);
+
+    waited_ns = 800 * RIG_MS;
+    const struct attempt *late = submit(leader, NULL);
+    const struct attempt *retry = submit(leader, first);
+    withdraw(leader, first);
+    rig_run(&cluster, 10);
+    cr_assert(late->has_ended && late->answer.fate == DGRAFT_PROPOSAL_REFUSED);
+
+    stall_followers(false);
+    (void)await_commit(retry);
+}
+
+/* No answer will ever show that they have passed. */
 Test(forwarder_retries, lost_commands_do_not_block_the_window_for_brief_calls)
 {
+    timeout_ns = 10 * RIG_MS;
     cluster.cut = dgraft_node_set_of(follower);
     command_bytes = LARGE_BYTES;
     for (unsigned i = 0; i < 60; i++) {
