@@ -91,7 +91,7 @@ static void close_beside_calls(struct dgraft_replica_options *options)
 }
 
 /* A hasty call ends as UNKNOWN on any machine: its caller looks at the deadline only when the command is being written,
- * and that write lasts until the call has returned. */
+ * and that write lasts until the call has returned. The exception is one that the member refuses as too late. */
 static atomic_uint hasty_call;    /* the number of the one under way; 0: none */
 static atomic_uint hasty_written; /* the number of the last one whose write has begun */
 
@@ -115,7 +115,8 @@ enum command_state __wrap_dgraft_calls_wait(struct call *call);
 
 enum command_state __wrap_dgraft_calls_wait(struct call *call)
 {
-    AWAIT(atomic_load(&hasty_written) >= atomic_load(&hasty_call));
+    AWAIT(atomic_load(&hasty_written) >= atomic_load(&hasty_call) ||
+          atomic_load(&call->command.state) == COMMAND_ENDED);
     return __real_dgraft_calls_wait(call);
 }
 
@@ -154,12 +155,16 @@ static uint64_t sessions_opened(const char *directory)
 static void haste(struct dgraft_replica_options *options)
 {
     struct dgraft_replica *replica = must_open(options);
-    for (unsigned number = 1; number <= 3 * HASTY; number++) {
+    for (unsigned number = 1, unknown = 0; unknown < 3 * HASTY; number++) {
         char command[32];
+        CHECK(number <= 30 * HASTY, "only %u calls were written", unknown);
         atomic_store(&hasty_call, number);
         const enum dgraft_replica_end end =
             dgraft_replica_submit(replica, command, hasty_command(number, command), NULL, 1);
-        CHECK(end == DGRAFT_REPLICA_UNKNOWN, "call %u ended as %d", number, (int)end);
+        const bool was_written = atomic_load(&hasty_written) == number;
+        CHECK(end == (was_written ? DGRAFT_REPLICA_UNKNOWN : DGRAFT_REPLICA_NOT_DONE), "call %u ended as %d", number,
+              (int)end);
+        unknown += was_written;
     }
     atomic_store(&hasty_call, 0);
     dgraft_replica_close(replica);
