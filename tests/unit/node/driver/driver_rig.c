@@ -364,3 +364,17 @@ void rig_pause_bursts(struct dgraft_driver *driver)
         driver->sender.flow.peers[id].burst_pause = pause;
     }
 }
+
+dgraft_node_id rig_leave_third_behind(struct rig_cluster *cluster, uint64_t every, uint32_t chunk_bytes)
+{
+    rig_open(cluster, 3, every, 10, chunk_bytes);
+    rig_start_all(cluster);
+    rig_commit(cluster, 20);
+    cr_assert(rig_settled(cluster, 1000));
+    cluster->cut = dgraft_node_set_of(3);
+    rig_commit(cluster, (uint32_t)(2 * every + 40));
+    rig_run(cluster, 50);
+    const dgraft_node_id leader = rig_lead(cluster);
+    cr_assert_gt(rig_status(cluster, leader).core.compacted.index, 40u);
+    return leader;
+}

@@ -97,6 +97,10 @@ bool rig_installed(struct rig_cluster *cluster, dgraft_node_id id);
 /* Keeps a driver from sending bursts in this term, as a recent loss would. */
 void rig_pause_bursts(struct dgraft_driver *driver);
 
+/* Opens a cluster of three whose third node has missed so much that the log of the others does not reach back.
+ * Returns the leader. */
+dgraft_node_id rig_leave_third_behind(struct rig_cluster *cluster, uint64_t every, uint32_t chunk_bytes);
+
 struct dgraft_driver_status rig_status(struct rig_cluster *cluster, dgraft_node_id id);
 
 #endif

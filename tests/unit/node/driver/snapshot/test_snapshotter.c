@@ -254,26 +254,11 @@ Test(snapshots, hold_the_sessions_so_that_a_retry_applies_once)
     rig_close(&cluster);
 }
 
-/* A cluster of three whose third node missed so much that the log of the others does not reach back. */
-static dgraft_node_id leave_third_behind(uint64_t every, uint32_t chunk_bytes)
-{
-    rig_open(&cluster, 3, every, 10, chunk_bytes);
-    rig_start_all(&cluster);
-    rig_commit(&cluster, 20);
-    cr_assert(rig_settled(&cluster, 1000));
-    cluster.cut = dgraft_node_set_of(3);
-    rig_commit(&cluster, (uint32_t)(2 * every + 40));
-    rig_run(&cluster, 50);
-    const dgraft_node_id leader = rig_lead(&cluster);
-    cr_assert_gt(rig_status(&cluster, leader).core.compacted.index, 40u);
-    return leader;
-}
-
 Test(snapshots, let_a_follower_catch_up_after_compaction)
 {
     const uint32_t chunk_bytes[] = {1000, 64 * 1024}; /* one datagram, and fragments */
     for (int i = 0; i < 2; i++) {
-        (void)leave_third_behind(50, chunk_bytes[i]);
+        (void)rig_leave_third_behind(&cluster, 50, chunk_bytes[i]);
         cluster.cut = 0;
         cr_assert(rig_settled(&cluster, 5000));
         const struct dgraft_driver_status status = rig_status(&cluster, 3);
@@ -297,7 +282,7 @@ Test(snapshots, let_a_follower_catch_up_after_compaction)
 Test(snapshots, that_do_not_fit_on_a_disk_are_reported_until_they_do)
 {
     struct memory_fs *disk = NULL;
-    (void)leave_third_behind(50, 1000);
+    (void)rig_leave_third_behind(&cluster, 50, 1000);
     disk = cluster.nodes[3].disk;
     cr_assert(!rig_status(&cluster, 3).lacks_room);
     memory_fs_free_space(disk, memory_fs_used(disk) + 500);
@@ -313,7 +298,7 @@ Test(snapshots, that_do_not_fit_on_a_disk_are_reported_until_they_do)
 
 Test(snapshots, arrive_over_a_network_that_loses_every_other_datagram)
 {
-    (void)leave_third_behind(50, 1000);
+    (void)rig_leave_third_behind(&cluster, 50, 1000);
     cluster.cut = 0;
     cluster.lose_of_8 = 4;
     for (int i = 0; i < 200 && cluster.nodes[3].machine.restored == 0; i++) {
@@ -328,7 +313,7 @@ Test(snapshots, arrive_over_a_network_that_loses_every_other_datagram)
 Test(snapshots, go_on_after_a_restart_where_they_stopped)
 {
     struct dgraft_why why = {.text = ""};
-    (void)leave_third_behind(50, 100);
+    (void)rig_leave_third_behind(&cluster, 50, 100);
     cluster.cut = 0;
     while (rig_status(&cluster, 3).snapshots.chunks_stored < 30) {
         rig_run(&cluster, 1);
@@ -348,7 +333,7 @@ Test(snapshots, go_on_after_a_restart_where_they_stopped)
 Test(snapshots, go_on_when_another_node_leads)
 {
     struct dgraft_why why = {.text = ""};
-    const dgraft_node_id leader = leave_third_behind(50, 100);
+    const dgraft_node_id leader = rig_leave_third_behind(&cluster, 50, 100);
     cluster.cut = 0;
     while (rig_status(&cluster, 3).snapshots.chunks_stored < 30) {
         rig_run(&cluster, 1);
@@ -402,7 +387,7 @@ Test(snapshots, that_the_log_has_overtaken_leave_no_part)
 Test(snapshots, have_a_part_sent_once_in_each_term)
 {
     struct dgraft_fragments_stats stats[3];
-    const dgraft_node_id leader = leave_third_behind(50, 4000);
+    const dgraft_node_id leader = rig_leave_third_behind(&cluster, 50, 4000);
     struct dgraft_driver *driver = cluster.nodes[leader].driver;
     const struct dgraft_core_status core = rig_status(&cluster, leader).core;
     struct dgraft_action_send send = {.receivers = dgraft_node_set_of(leader % 2 + 1),
@@ -420,7 +405,7 @@ Test(snapshots, have_a_part_sent_once_in_each_term)
 
 Test(snapshots, do_not_restart_a_slow_transfer)
 {
-    const dgraft_node_id leader = leave_third_behind(50, 100);
+    const dgraft_node_id leader = rig_leave_third_behind(&cluster, 50, 100);
     cluster.cut = 0;
     for (int i = 0; i < 40; i++) { /* two more would be due before all of it is there */
         rig_commit(&cluster, 4);
@@ -436,7 +421,7 @@ Test(snapshots, do_not_restart_a_slow_transfer)
 
 Test(snapshots, wait_for_a_follower_that_replays_the_log_after_its_transfer)
 {
-    const dgraft_node_id leader = leave_third_behind(50, 100);
+    const dgraft_node_id leader = rig_leave_third_behind(&cluster, 50, 100);
     cluster.cut = 0;
     cr_assert(rig_settled(&cluster, 5000));
     const uint64_t made = rig_status(&cluster, leader).snapshots.made;
@@ -455,74 +440,10 @@ Test(snapshots, wait_for_a_follower_that_replays_the_log_after_its_transfer)
     rig_close(&cluster);
 }
 
-static unsigned slow_warnings;
-
-static void count_slow_warnings(void *context, enum dgraft_log_level level, const char *line)
-{
-    (void)context;
-    slow_warnings += level == DGRAFT_LOG_WARNING && strstr(line, "node 3 is too slow") != NULL;
-}
-
-/* The third stores a part of the newest snapshot. Then the log grows too long for the next one to wait. */
-static void outrun_transfer(dgraft_node_id leader)
-{
-    const uint64_t stored = rig_status(&cluster, 3).snapshots.chunks_stored;
-    const uint64_t made = rig_status(&cluster, leader).snapshots.made;
-    cluster.nodes[3].files_stall = false;
-    while (rig_status(&cluster, 3).snapshots.chunks_stored < stored + 12) {
-        rig_run(&cluster, 1);
-    }
-
-    cluster.nodes[3].files_stall = true;
-    rig_run(&cluster, 100);
-    while (rig_status(&cluster, leader).snapshots.made == made) {
-        rig_commit(&cluster, 10);
-    }
-}
-
-Test(snapshots, that_twice_restart_a_transfer_show_that_the_follower_is_too_slow)
-{
-    const dgraft_node_id leader = leave_third_behind(50, 100);
-    cluster.nodes[leader].driver->base.options.sink.log = count_slow_warnings;
-    cluster.cut = 0;
-    outrun_transfer(leader);
-    cr_assert(rig_status(&cluster, leader).too_slow == 0 && slow_warnings == 0);
-
-    for (int i = 0; i < 2; i++) {
-        outrun_transfer(leader);
-        cr_assert_eq(rig_status(&cluster, leader).too_slow, dgraft_node_set_of(3));
-        cr_assert_eq(slow_warnings, 1);
-    }
-
-    cluster.nodes[3].files_stall = false;
-    cr_assert(rig_settled(&cluster, 5000));
-    rig_run(&cluster, 2100);
-    cr_assert_eq(rig_status(&cluster, leader).too_slow, 0);
-    rig_close(&cluster);
-}
-
-Test(snapshots, do_not_blame_a_follower_that_had_caught_up_and_was_stopped)
-{
-    const dgraft_node_id leader = leave_third_behind(50, 100);
-    cluster.nodes[leader].driver->base.options.sink.log = count_slow_warnings;
-    cluster.nodes[leader].driver->base.options.snapshot_tail_bytes = 500;
-    for (int i = 0; i < 3; i++) {
-        cluster.cut = 0;
-        cluster.nodes[3].stalls = false;
-        cr_assert(rig_settled(&cluster, 5000));
-        rig_run(&cluster, 2100);
-
-        cluster.nodes[3].stalls = true;
-        rig_commit(&cluster, 1100);
-    }
-    cr_assert(rig_status(&cluster, leader).too_slow == 0 && slow_warnings == 0);
-    rig_close(&cluster);
-}
-
 /* So a backup every minute does not keep a slow follower from ever being complete. */
 Test(snapshots, that_are_requested_repeatedly_do_not_restart_a_slow_transfer)
 {
-    const dgraft_node_id leader = leave_third_behind(50, 100);
+    const dgraft_node_id leader = rig_leave_third_behind(&cluster, 50, 100);
     const uint64_t made = rig_status(&cluster, leader).snapshots.made;
     cluster.cut = 0;
     for (int i = 0; i < 40; i++) {
@@ -542,7 +463,7 @@ Test(snapshots, that_are_requested_repeatedly_do_not_restart_a_slow_transfer)
 
 Test(snapshots, asked_for_do_not_wait_long_for_a_follower_that_stores_nothing)
 {
-    const dgraft_node_id leader = leave_third_behind(50, 1000);
+    const dgraft_node_id leader = rig_leave_third_behind(&cluster, 50, 1000);
     const uint64_t made = rig_status(&cluster, leader).snapshots.made;
     cluster.nodes[3].files_stall = true;
     cluster.cut = 0;
@@ -592,7 +513,7 @@ Test(snapshots, that_rotted_at_the_leader_are_made_again)
 {
     const uint32_t chunk_bytes[] = {1000, 64 * 1024}; /* several parts, and one */
     for (int i = 0; i < 2; i++) {
-        const dgraft_node_id leader = leave_third_behind(50, chunk_bytes[i]);
+        const dgraft_node_id leader = rig_leave_third_behind(&cluster, 50, chunk_bytes[i]);
         const uint64_t made = rig_status(&cluster, leader).snapshots.made;
         rot(leader);
         cluster.cut = 0;
@@ -609,7 +530,7 @@ Test(snapshots, that_rotted_at_the_leader_are_made_again)
 /* Of a snapshot that holds all that is applied the next one has the name. */
 Test(snapshots, that_rotted_are_made_again_at_the_same_place)
 {
-    const dgraft_node_id leader = leave_third_behind(50, 1000);
+    const dgraft_node_id leader = rig_leave_third_behind(&cluster, 50, 1000);
     cr_assert_eq(dgraft_driver_snapshot(cluster.nodes[leader].driver), DGRAFT_OK);
     rig_run(&cluster, 50);
     const struct dgraft_core_status before = rig_status(&cluster, leader).core;
@@ -629,7 +550,7 @@ Test(snapshots, that_rotted_are_made_again_at_the_same_place)
 Test(snapshots, whose_file_is_gone_are_made_again)
 {
     char path[96];
-    const dgraft_node_id leader = leave_third_behind(50, 1000);
+    const dgraft_node_id leader = rig_leave_third_behind(&cluster, 50, 1000);
     struct dgraft_fs *fs = memory_fs_seam(cluster.nodes[leader].disk);
     name_newest(leader, path);
     cr_assert_eq(fs->ops->unlink(fs, path), 0);
@@ -642,7 +563,7 @@ Test(snapshots, whose_file_is_gone_are_made_again)
 /* A machine that cannot write its state just now is asked again. */
 Test(snapshots, that_rotted_are_made_again_when_the_machine_can)
 {
-    const dgraft_node_id leader = leave_third_behind(50, 1000);
+    const dgraft_node_id leader = rig_leave_third_behind(&cluster, 50, 1000);
     rot(leader);
     cluster.nodes[leader].machine.refuses = true;
     cluster.cut = 0;
@@ -658,7 +579,8 @@ Test(snapshots, that_rotted_are_made_again_when_the_machine_can)
 Test(snapshots, get_their_name_when_their_term_is_durable_here)
 {
     struct dgraft_why why = {.text = ""};
-    const dgraft_node_id old = leave_third_behind(50, 64 * 1024); /* in one part: nothing is acknowledged meanwhile */
+    const dgraft_node_id old =
+        rig_leave_third_behind(&cluster, 50, 64 * 1024); /* in one part: nothing is acknowledged meanwhile */
     rig_kill(&cluster, old, NULL, NULL);
     cr_assert_eq(rig_start(&cluster, old, &why), DGRAFT_OK, "%s", why.text);
     rig_commit(&cluster, 120);
@@ -718,7 +640,7 @@ Test(snapshots, that_are_being_received_survive_a_crash_at_any_step)
     for (uint64_t at = 1; more; at++) {
         for (int choice = 0; choice < 4; choice++) {
             uint64_t mask = masks[choice];
-            (void)leave_third_behind(50, 1000);
+            (void)rig_leave_third_behind(&cluster, 50, 1000);
             node->steps = 0;
             node->crash_at = at;
             cluster.cut = 0;
@@ -764,7 +686,7 @@ Test(snapshots, that_are_being_made_survive_a_crash_at_any_step)
 Test(snapshots, that_the_machine_cannot_load_end_its_part)
 {
     struct dgraft_why why = {.text = ""};
-    (void)leave_third_behind(50, 1000);
+    (void)rig_leave_third_behind(&cluster, 50, 1000);
     cluster.nodes[3].machine.refuses = true;
     cluster.cut = 0;
     rig_run(&cluster, 1000);
@@ -781,7 +703,7 @@ Test(snapshots, that_the_machine_cannot_load_end_its_part)
 Test(snapshots, for_which_the_machine_has_no_memory_say_so)
 {
     struct dgraft_why why = {.text = ""};
-    (void)leave_third_behind(50, 1000);
+    (void)rig_leave_third_behind(&cluster, 50, 1000);
     cluster.nodes[3].machine.lacks_memory = true;
     cluster.cut = 0;
     rig_run(&cluster, 1000);
@@ -799,7 +721,7 @@ Test(snapshots, for_which_the_machine_has_no_memory_say_so)
 
 Test(snapshots, are_not_for_a_machine_that_never_loads_one)
 {
-    (void)leave_third_behind(50, 1000);
+    (void)rig_leave_third_behind(&cluster, 50, 1000);
     cluster.nodes[3].driver->base.options.machine.restore = NULL;
     cluster.cut = 0;
     rig_run(&cluster, 1000);
