@@ -11,7 +11,7 @@
 
 /* While the cluster has no leader, all clients of a balancer dial again and again, and each dial lengthens its queue. So
  * a link is kept this many times as long as it took to get, unless its member names a leader. */
-#define KEPT_TIMES  3u
+#define KEPT_TIMES  10u
 #define KEPT_MAX_NS (15 * NS_PER_S)
 
 /* Returns the given server whose link carries this address; NULL: none. */
