@@ -33,6 +33,14 @@ damage() {
     die "node $1 has no segment written up to $2"
 }
 
+# damage_value NODE NUMBER: damages the newest copy of that value. A fixed offset may miss all entries that still count.
+damage_value() {
+    place=$(grep -Habo "value $2\$" "n$1"/log-* | tail -n 1 | cut -d: -f1,2)
+    [ -n "$place" ] || die "node $1 has no value $2 in its log"
+    head -c 512 /dev/zero | tr '\0' 'U' | dd of="${place%:*}" bs=1 seek="${place#*:}" conv=notrunc 2>/dev/null ||
+        die "dd $place"
+}
+
 # repaired N: its log says what was damaged, and that it is not any more.
 repaired() {
     logs "$1" 'are damaged: the other members are asked'
@@ -70,9 +78,9 @@ repaired 2
 for node in 1 2 3; do
     stop $node
 done
-damage 1 200000 512
-damage 2 230000 512
-damage 3 260000 512
+damage_value 1 55
+damage_value 2 62
+damage_value 3 68
 for node in 1 2 3; do
     begin $node
 done
