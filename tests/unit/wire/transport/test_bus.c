@@ -1,4 +1,5 @@
 /* The bus transport over loopback tcp and ipc. */
+#include "bus_rig.h"
 #include "harness.h"
 #include "held_clock.h"
 #include "temp_directory.h"
@@ -18,11 +19,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define TRY_MS        10  /* and a millisecond more with each try */
-#define TRIES         350 /* about HANG_MS */
-#define QUIET_MS      60
 #define SILENT_MS     3000 /* a peer that should dial is dialed after this time */
-#define GREETING      "hello "
 #define LARGEST_BYTES (2u * 1024 * 1024)
 
 enum kind { TCP = 1, IPC = 2 };
@@ -60,95 +57,6 @@ static void address_for(enum kind kind, int number, char text[64])
         return;
     }
     snprintf(text, 64, "ipc:///proc/self/cwd/%s/%d", folder, number);
-}
-
-static enum dgraft_status try_open(const char *listen, dgraft_node_id self, struct dgraft_transport **out, char *why,
-                                   size_t why_bytes)
-{
-    struct dgraft_bus_options options = {.listen = listen, .self = self};
-    return dgraft_bus_open(&options, out, why, why_bytes);
-}
-
-static struct dgraft_transport *open_at(const char *listen, dgraft_node_id self)
-{
-    struct dgraft_transport *transport = NULL;
-    char why[200] = "";
-    cr_assert_eq(try_open(listen, self, &transport, why, sizeof why), DGRAFT_OK, "%s", why);
-    return transport;
-}
-
-static void add_peer(struct dgraft_transport *transport, dgraft_node_id id, const struct dgraft_transport *peer)
-{
-    char text[80];
-    peer->ops->local_address(peer, text, sizeof text);
-    cr_assert_eq(transport->ops->peer_add(transport, id, text), DGRAFT_OK, "%s", text);
-}
-
-static enum dgraft_status send_bytes(struct dgraft_transport *transport, dgraft_node_set to, const void *bytes,
-                                     size_t size)
-{
-    struct iovec pieces[2] = {{.iov_base = (void *)(uintptr_t)bytes, .iov_len = size / 3},
-                              {.iov_base = (uint8_t *)(uintptr_t)bytes + size / 3, .iov_len = size - size / 3}};
-    struct dgraft_outgoing outgoing = {.to = to, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = pieces, .piece_count = 2};
-    enum dgraft_status status = transport->ops->send(transport, &outgoing);
-    transport->ops->flush(transport);
-    return status;
-}
-
-/* Takes a datagram if one comes in time. */
-static bool take_any_within(struct dgraft_transport *transport, int wait_ms, struct dgraft_datagram *out)
-{
-    struct pollfd ready = {.fd = transport->ops->descriptor(transport), .events = POLLIN};
-    while (transport->ops->receive(transport, out, 1) == 0) {
-        if (poll(&ready, 1, wait_ms) == 0) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* The same, but skips greetings, which peers overhear. */
-static bool take_within(struct dgraft_transport *transport, int wait_ms, struct dgraft_datagram *out)
-{
-    while (take_any_within(transport, wait_ms, out)) {
-        if (out->size < strlen(GREETING) || memcmp(out->bytes, GREETING, strlen(GREETING)) != 0) {
-            return true;
-        }
-        dgraft_buffer_release(out->buffer);
-    }
-    return false;
-}
-
-static bool holds(const struct dgraft_datagram *datagram, const char *text)
-{
-    return datagram->size == strlen(text) && memcmp(datagram->bytes, text, datagram->size) == 0;
-}
-
-static void expect_text(struct dgraft_transport *transport, const char *text)
-{
-    struct dgraft_datagram datagram;
-    cr_assert(take_within(transport, HANG_MS, &datagram), "'%s' does not arrive", text);
-    cr_assert(holds(&datagram, text), "%.*s instead of %s", (int)datagram.size, (const char *)datagram.bytes, text);
-    dgraft_buffer_release(datagram.buffer);
-}
-
-/* Sends numbered greetings until the newest is heard over so many connections, which come about in the background.
- * Connections keep the order, so no earlier message is in flight afterwards. */
-static void greet(struct dgraft_transport *from, struct dgraft_transport *by, int connections)
-{
-    static unsigned greetings;
-    int heard = 0;
-    for (int tries = 0; tries < TRIES && heard < connections; tries++) {
-        struct dgraft_datagram datagram;
-        char text[24];
-        (void)snprintf(text, sizeof text, GREETING "%u", ++greetings);
-        cr_assert_eq(send_bytes(from, UINT64_MAX, text, strlen(text)), DGRAFT_OK);
-        for (heard = 0; heard < connections && take_any_within(by, TRY_MS + tries, &datagram);) {
-            heard += holds(&datagram, text);
-            dgraft_buffer_release(datagram.buffer);
-        }
-    }
-    cr_assert_eq(heard, connections, "a greeting is heard %d times, not %d", heard, connections);
 }
 
 struct trio {
@@ -284,21 +192,6 @@ Test(bus, a_message_outlives_the_transport_that_it_came_by)
     b->ops->close(b);
     cr_assert(holds(&kept, "kept"));
     dgraft_buffer_release(kept.buffer);
-}
-
-/* A socket that is not ours, connected to the transport as a peer of BUS. */
-static int non_peer_to(const struct dgraft_transport *transport)
-{
-    static const uint8_t hello[8] = {0, 'S', 'P', 0, 0, 0x70, 0, 0};
-    struct sockaddr_in to = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    char text[80];
-    transport->ops->local_address(transport, text, sizeof text);
-    cr_assert_eq(strncmp(text, "127.0.0.1:", 10), 0);
-    to.sin_port = htons((uint16_t)atoi(text + 10));
-    int non_peer = socket(AF_INET, SOCK_STREAM, 0);
-    cr_assert_eq(connect(non_peer, (struct sockaddr *)&to, sizeof to), 0);
-    cr_assert_eq(send(non_peer, hello, sizeof hello, MSG_NOSIGNAL), (ssize_t)sizeof hello);
-    return non_peer;
 }
 
 static void put_length(uint8_t out[8], uint64_t length)
