@@ -42,25 +42,26 @@ const char *dgraft_client_silence(const struct client_engine *client)
         return dgraft_advice(TCP_SILENCE(""), TCP_SILENCE(" (raftd with nng: in --listen-clients)"));
     }
     if (client->keys.current.kind == DGRAFT_KEY_CALLERS) {
-        return "is a member running there, is the address right, do firewalls let UDP through, and is this callers' "
-               "key made from its key? Members ignore such a key unless they have `accept` or `query`, and dgraft 0.5 "
-               "or later";
+        return "is a member running there, is the address right, " UDP_QUESTION ", and is this callers' key made from "
+               "its key? Members ignore such a key unless they have `accept` or `query`, and dgraft 0.5 or later";
     }
     if (client->keys.current.kind == DGRAFT_KEY_MONITORS) {
-        return "is a node running there, is the address right, do firewalls let UDP through, and is this monitors' key "
-               "made from its key? Nodes before version 0.2 ignore such a key";
+        return "is a node running there, is the address right, " UDP_QUESTION ", and is this monitors' key made from "
+               "its key? Nodes before version 0.2 ignore such a key";
     }
     if (client->socket.transport->encrypted) {
-        return dgraft_advice("is raftd running there, is the address right, do firewalls let UDP through, and does the "
-                             "cluster use this key, or none?",
-                             "is a node running there that answers raftctl, is the address right, do firewalls let UDP "
-                             "through, and do the nodes use this key (--key, DGRAFT_KEY), or none?");
+        return dgraft_advice("is raftd running there, is the address right, " UDP_QUESTION ", and does the cluster use "
+                             "this key, or none?",
+                             "is a node running there that answers raftctl, is the address right, " UDP_QUESTION
+                             ", and "
+                             "do the nodes use this key (--key, DGRAFT_KEY), or none?");
     }
 
-    return dgraft_advice("is raftd running there, is the address right, and do firewalls let UDP through? If the "
-                         "cluster has a key, give the client its file",
-                         "is a node running there that answers raftctl, is the address right, and do firewalls let UDP "
-                         "through? If the cluster has a key, name it with --key FILE or DGRAFT_KEY");
+    return dgraft_advice("is raftd running there, is the address right, and " UDP_QUESTION
+                         "? If the cluster has a key, "
+                         "give the client its file",
+                         "is a node running there that answers raftctl, is the address right, and " UDP_QUESTION "? If "
+                         "the cluster has a key, name it with --key FILE or DGRAFT_KEY");
 }
 
 bool dgraft_client_status_refused(const struct client_engine *client)

@@ -45,10 +45,10 @@ const struct client_frontend *dgraft_client_caller_frontend(void)
         .classify = classify_kind,
         .read_refusal = read_refusal,
         .after_restore = "look at the state before you submit it again",
-        .silence = "is a member running there, is the address right, and do firewalls let UDP through? If the cluster "
-                   "has a key, give the caller its file",
-        .sealed_silence = "is a member running there, is the address right, do firewalls let UDP through, and does the "
-                          "cluster use this key, or none?"};
+        .silence = "is a member running there, is the address right, and " UDP_QUESTION "? If the cluster has a key, "
+                   "give the caller its file",
+        .sealed_silence = "is a member running there, is the address right, " UDP_QUESTION ", and does the cluster use "
+                          "this key, or none?"};
     return &frontend;
 }
 

@@ -145,6 +145,50 @@ static const char *reason_text(const char *name)
     return "";
 }
 
+static bool uses_nng(const struct status_row *row)
+{
+    return strcmp(status_string(row->json, "carrier", "udp"), "udp") != 0;
+}
+
+static const char *describe_reason(const struct status_row *row, const char *name)
+{
+    if (uses_nng(row) && strcmp(name, dgraft_refusal_name(DGRAFT_REFUSAL_REPEATED)) == 0) {
+        return "received before, which is usual with nng: a message may take two connections";
+    }
+    return reason_text(name);
+}
+
+/* Prints how many messages a server's transport lost for lack of room. */
+static void print_losses(const struct status_row *row, FILE *stream)
+{
+    const json_t *transport = json_object_get(row->json, "transport");
+    const uint64_t not_received = status_number(transport, "dropped_overflow");
+    const uint64_t not_sent = status_number(transport, "send_failures");
+    const uint64_t buffer_bytes = status_number(transport, "receive_buffer_bytes");
+
+    /* With nng, the status lacks the size of the clients' buffer. */
+    if (not_received != 0 && uses_nng(row)) {
+        (void)fprintf(
+            stream, "node %" PRIu64 " lost %" PRIu64 " messages for lack of memory or of space for clients' requests\n",
+            row->node, not_received);
+    } else if (not_received != 0) {
+        (void)fprintf(stream,
+                      "node %" PRIu64 " lost %" PRIu64 " datagrams for lack of space in its receive buffer of %" PRIu64
+                      " bytes: raise net.core.rmem_max\n",
+                      row->node, not_received, buffer_bytes);
+    }
+
+    if (not_sent != 0 && uses_nng(row)) {
+        (void)fprintf(stream,
+                      "node %" PRIu64 " could not send %" PRIu64
+                      " messages: nng drops them while a peer is paused, slow or not connected\n",
+                      row->node, not_sent);
+    } else if (not_sent != 0) {
+        (void)fprintf(stream, "node %" PRIu64 " could not send %" PRIu64 " datagrams: refused by the system\n",
+                      row->node, not_sent);
+    }
+}
+
 /* Prints how many messages a server dropped, for each reason, and how many for lack of room. */
 static void print_dropped(const struct status_row *row, FILE *stream)
 {
@@ -152,14 +196,13 @@ static void print_dropped(const struct status_row *row, FILE *stream)
     const char *reason;
     json_t *count;
     json_t *refused = json_object_get(row->json, "refused");
-    const json_t *transport = json_object_get(row->json, "transport");
 
     json_object_foreach(refused, reason, count)
     {
         (void)fprintf(stream, "node %" PRIu64 " dropped %" JSON_INTEGER_FORMAT ": %s", row->node,
                       json_integer_value(count), cli_escape_text(reason, escaped, sizeof(escaped)));
-        if (reason_text(reason)[0] != '\0') {
-            (void)fprintf(stream, ", %s", reason_text(reason));
+        if (describe_reason(row, reason)[0] != '\0') {
+            (void)fprintf(stream, ", %s", describe_reason(row, reason));
         }
         (void)fputs("\n", stream);
     }
@@ -168,17 +211,7 @@ static void print_dropped(const struct status_row *row, FILE *stream)
         (void)fprintf(stream, "node %" PRIu64 " dropped the last of them from %s\n", row->node,
                       cli_escape_text(status_string(row->json, "refused_from", "?"), escaped, sizeof(escaped)));
     }
-    if (status_number(transport, "dropped_overflow") != 0) {
-        (void)fprintf(stream,
-                      "node %" PRIu64 " lost %" PRIu64 " datagrams for lack of space in its receive buffer of %" PRIu64
-                      " bytes: raise net.core.rmem_max\n",
-                      row->node, status_number(transport, "dropped_overflow"),
-                      status_number(transport, "receive_buffer_bytes"));
-    }
-    if (status_number(transport, "send_failures") != 0) {
-        (void)fprintf(stream, "node %" PRIu64 " could not send %" PRIu64 " datagrams: refused by the system\n",
-                      row->node, status_number(transport, "send_failures"));
-    }
+    print_losses(row, stream);
 }
 
 static void print_receiving(const struct status_row *row, FILE *stream)

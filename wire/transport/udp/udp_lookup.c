@@ -33,7 +33,8 @@ static bool split(const char *text, char host[HOST_BYTES_MAX + 1], const char **
     const char *begin = text;
     const char *end = colon;
     if (strncmp(text, "ipc://", 6) == 0) {
-        snprintf(why, why_bytes, "%.80s is not an address for udp: ipc is for the bus transport", text);
+        snprintf(why, why_bytes,
+                 "%.80s is not HOST:PORT: only members of raftd and node.h can use ipc://, over bus or survey", text);
         return false;
     }
     if (strstr(text, "://") != NULL) {

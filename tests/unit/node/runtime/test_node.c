@@ -329,7 +329,7 @@ static void expect_refusal(const char *member, enum dgraft_carrier carrier, cons
 
 Test(node, says_which_addresses_a_transport_cannot_use)
 {
-    expect_refusal("ipc:///tmp/nobody", DGRAFT_CARRIER_UDP, NULL, "ipc is for the bus");
+    expect_refusal("ipc:///tmp/nobody", DGRAFT_CARRIER_UDP, NULL, "is not HOST:PORT");
     expect_refusal("ipc:///tmp/nobody", DGRAFT_CARRIER_BUS, NULL, "listen_clients");
     expect_refusal("127.0.0.1:1", DGRAFT_CARRIER_UDP, "127.0.0.1:0", "same address as peers");
     expect_refusal("ipc:///no/such/folder/socket", DGRAFT_CARRIER_BUS, "127.0.0.1:0", "cannot listen");
