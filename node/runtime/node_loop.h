@@ -33,10 +33,11 @@ struct loop_thread {
     pthread_t id;
 };
 
-/* dgraft_bus_open and dgraft_survey_open. node_open.c says why they are not called by name. */
+/* dgraft_bus_open, dgraft_survey_open and dgraft_nng_warning. node_open.c says why they are not called by name. */
 struct nng_transports {
     enum dgraft_status (*open_bus)(const struct dgraft_bus_options *, struct dgraft_transport **, char *, size_t);
     enum dgraft_status (*open_survey)(const struct dgraft_bus_options *, struct dgraft_transport **, char *, size_t);
+    const char *(*warning)(void);
 };
 
 /* How a replica's node differs from that of node.h. */

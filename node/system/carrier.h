@@ -16,6 +16,8 @@ struct dgraft_replica_carrier {
      * `self` is 0 for a discovery, which dials all its peers and opens no surveys. */
     enum dgraft_status (*pair)(const char *listen, dgraft_node_id self, struct dgraft_transport **transport,
                                struct dgraft_why *why);
+
+    const char *(*warning)(void); /* dgraft_nng_warning */
 };
 
 /* Returns false and a sentence if a member's port leaves no room for those of the carrier, which may be NULL. */

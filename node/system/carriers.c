@@ -1,5 +1,6 @@
 /* The carriers of replica.h (carrier.h). */
 #include "carrier.h"
+#include "nng_warning.h"
 #include "pair.h"
 #include "tcp_address.h"
 
@@ -40,6 +41,8 @@ static enum dgraft_status pair_with_survey(const char *listen, dgraft_node_id se
 }
 
 const struct dgraft_replica_carrier dgraft_over_bus = {
-    .kind = DGRAFT_CARRIER_BUS, .ports_above = PAIR_PORTS_ABOVE, .pair = pair_with_bus};
-const struct dgraft_replica_carrier dgraft_over_survey = {
-    .kind = DGRAFT_CARRIER_SURVEY, .ports_above = 2 * PAIR_PORTS_ABOVE, .pair = pair_with_survey};
+    .kind = DGRAFT_CARRIER_BUS, .ports_above = PAIR_PORTS_ABOVE, .pair = pair_with_bus, .warning = dgraft_nng_warning};
+const struct dgraft_replica_carrier dgraft_over_survey = {.kind = DGRAFT_CARRIER_SURVEY,
+                                                          .ports_above = 2 * PAIR_PORTS_ABOVE,
+                                                          .pair = pair_with_survey,
+                                                          .warning = dgraft_nng_warning};

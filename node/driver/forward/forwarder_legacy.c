@@ -25,7 +25,7 @@ static bool find_server(const struct forwarder *forwarder, dgraft_node_id id, st
     return found;
 }
 
-/* On a bus all members hear the request, so it names the one that shall answer. */
+/* On a bus all members may hear the request, so it names the one that shall answer. */
 static void send_as_client(struct forwarder *forwarder, const struct dgraft_client_request *request, dgraft_node_id id,
                            const struct dgraft_address *to, uint64_t fragments_key)
 {

@@ -331,7 +331,7 @@ void dgraft_peers_apply_members(struct peers *peers, dgraft_index index, const u
     dgraft_peers_set_applied(peers, index, &members);
 }
 
-/* A transport that sends to all reaches such a node anyway. */
+/* A bus reaches such a node anyway. */
 void dgraft_peers_note_sender(struct peers *peers, dgraft_node_id id, const struct dgraft_address *source)
 {
     struct peers_members *members = &peers->members;

@@ -28,6 +28,7 @@ struct sender {
     struct dgraft_fragments *fragments;
     struct dgraft_fragments *client_fragments; /* NULL: clients use the peers' transport */
     dgraft_time_ns fragments_at_ns;
+    dgraft_time_ns beacon_at_ns;
     struct pieces pieces;                    /* of the frame being made; the first one is its head */
     uint8_t (*heads)[DGRAFT_FRAME_HEAD_MAX]; /* of appends sent since the last flush */
     uint32_t heads_count;
@@ -53,7 +54,7 @@ const char *dgraft_sender_check(const struct sender *sender);
 /* Flushes the peers' transport. Appends are sent without copying heads and records; after this the transport no longer
  * needs them. */
 void dgraft_sender_flush(struct sender *sender);
-/* The same, and flushes the clients' transport. */
+/* The same at the end of a turn, with the beacon if it is due, and flushes the clients' transport. */
 void dgraft_sender_flush_all(struct sender *sender);
 /* The same, if an append was sent since the last flush. Call it before records are released or overwritten. */
 void dgraft_sender_flush_appends(struct sender *sender);

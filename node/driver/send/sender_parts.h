@@ -14,4 +14,7 @@ static inline dgraft_time_ns dgraft_sender_queue_delay_ns(const struct sender *s
 struct frame_sent dgraft_sender_send_pieces(struct sender *sender, const struct dgraft_message *message,
                                             struct dgraft_outgoing frame, struct frame_options options);
 
+/* Sends a beacon, if the transport needs one now. */
+void dgraft_sender_send_beacon(struct sender *sender);
+
 #endif

@@ -1,8 +1,8 @@
 /* The chunks of a snapshot that are in flight to one follower on a connection. This part is pure.
  *
  * The core asks for large chunks, and repeats them after a heartbeat interval without progress. Over UDP, the fragments
- * pace such chunks and drop needless repetitions. A connection would queue them all, and on a bus ahead of every other
- * follower's messages. So the driver chooses the chunks itself there, and the core's SENDs only begin and repeat.
+ * pace such chunks and drop needless repetitions. A connection would queue them all, repetitions included, ahead of the
+ * heartbeats. So the driver chooses the chunks itself there, and the core's SENDs only begin and repeat.
  *
  *   acked       ends[0]       ends[1]       ends[count - 1]
  *     |-------------|-------------|--- ... ------|                the first `sent` of these are in flight

@@ -130,7 +130,7 @@ writes_while_node_3_catches_up() {
     [ $sent -lt 20000000 ] || die 'the leader has sent 6 MB to each of two followers nearly twice'
 }
 
-# On a bus, both followers receive all that node 3 lacks: first from the log, then as a snapshot.
+# Node 3 catches up over the bus: first from the log, then from a snapshot.
 case_one_member_catches_up_over_nng() {
     local n goal node_options=(--carrier bus --snapshot-tail 1 --election-timeout 2000)
     own_names

@@ -7,7 +7,9 @@
 #include <dgraft/caller.h>
 #include <dgraft/sealing.h>
 
+#include <nng/nng.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <string.h>
 
 enum { MEMBERS_MAX = 4, FIRST_PORT = 7001 };
@@ -18,6 +20,7 @@ struct member {
     char directory[64];
     uint64_t count;
     int cancels;
+    atomic_int warnings;                    /* of the version of nng */
     char waiting[DGRAFT_REPLICA_WHY_BYTES]; /* why it waited when it cancelled its start */
 };
 
@@ -43,18 +46,26 @@ static const char *accept_all(void *state, const void *command, size_t size, uns
     return NULL;
 }
 
+static void count_warnings(void *state, const char *text)
+{
+    struct member *member = state;
+    member->warnings += strstr(text, "nng 1.") != NULL;
+}
+
 static struct member *prepare(unsigned id, const char *list)
 {
     struct member *member = &members[id - 1];
     (void)snprintf(member->directory, sizeof member->directory, "%s/%u", base, id);
     member->count = 0;
     member->cancels = 0;
+    member->warnings = 0;
     member->options = (struct dgraft_replica_options){.directory = member->directory,
                                                       .members = list,
                                                       .id = id,
                                                       .state = member,
                                                       .apply = apply,
                                                       .accept = accept_all,
+                                                      .log = count_warnings,
                                                       .key_file = key_file,
                                                       .listen = "udp+tcp://",
                                                       .carrier = carrier};
@@ -119,6 +130,20 @@ static void check_options(void)
     member = prepare(1, three);
     member->options.first_start_ms = 100;
     expect_refusal(&member->options, "TCP through the firewalls to its port 8002");
+}
+
+/* Member 1 leads. Member 3 needs each command of member 2 once, and hears neither its forwarding nor member 2's copy. */
+static void check_traffic(void)
+{
+    enum { COMMANDS = 20, COMMAND_BYTES = 100000 };
+    const uint64_t before = status_of(3).transport.received_bytes;
+    for (int i = 0; i < COMMANDS; i++) {
+        submit(2, COMMAND_BYTES);
+    }
+    submit(3, 1);
+
+    const uint64_t bytes = status_of(3).transport.received_bytes - before;
+    CHECK(bytes < COMMANDS * COMMAND_BYTES * 3 / 2, "member 3 has received %llu bytes", (unsigned long long)bytes);
 }
 
 static void call_by_tcp(void)
@@ -199,8 +224,11 @@ int main(int argument_count, char **arguments)
         const struct dgraft_driver_status status = status_of(id);
         CHECK(status.refused[DGRAFT_REFUSAL_RECEIVER] + status.refused[DGRAFT_REFUSAL_SENDER] == 0,
               "member %u has dropped frames that it only overheard", id);
+        CHECK(members[id - 1].warnings == (strncmp(nng_version(), "1.5.", 4) == 0),
+              "member %u has warned %d times of nng %s", id, (int)members[id - 1].warnings, nng_version());
     }
 
+    check_traffic();
     call_by_tcp();
     refuse_a_member_on_udp();
     add_and_remove();

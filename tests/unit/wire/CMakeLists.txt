@@ -2,7 +2,7 @@ set(with_names udp_move udp_names)
 if(DGRAFT_BUS)
     list(APPEND with_names bus_names)
 else()
-    dgraft_omit_tests(bus bus_names bus_silence survey)
+    dgraft_omit_tests(bus bus_inbox bus_links bus_names bus_silence nng_start survey)
 endif()
 
 add_library(held_clock OBJECT held_clock.c)
@@ -23,8 +23,9 @@ if(DGRAFT_BUS)
     target_compile_definitions(test_wire PRIVATE DGRAFT_TEST_BUS)
     target_link_libraries(test_wire PRIVATE nng::nng)
     target_link_options(test_wire PRIVATE -Wl,--wrap=nng_dialer_start) # test_bus_silence.c counts the calls
-    set_tests_properties(unit/transports unit/transports_closing unit/bus unit/bus_names unit/bus_silence unit/survey PROPERTIES
-        ENVIRONMENT "${DGRAFT_NNG_LEAKS}")
+    target_link_options(test_wire PRIVATE -Wl,--wrap=pthread_create) # test_nng_start.c lets it fail
+    set_tests_properties(unit/transports unit/transports_closing unit/bus unit/bus_inbox unit/bus_links unit/bus_names
+        unit/bus_silence unit/nng_start unit/survey PROPERTIES ENVIRONMENT "${DGRAFT_NNG_LEAKS}")
 endif()
 
 dgraft_test_helper(seal_cost EXCLUDE_FROM_ALL LINKS harness dgraft::wire)

@@ -108,7 +108,7 @@ struct dgraft_transport {
     /* Size of the largest datagram that reaches all peers without IP fragmentation. It may change with every flush and
      * receive; larger datagrams that were made before that are still sent. 0: unknown, use datagram_bytes_max. */
     size_t peer_bytes_max;
-    bool one_send_for_all; /* sending to a set of peers costs as much as to one; other peers may hear it */
+    bool one_send_for_all; /* it finds its own way to each peer, as a bus does; other peers may hear what is sent */
     bool overhears;        /* datagrams for other peers may arrive here, too */
     bool encrypted;        /* this is a sealed transport (sealing.h) */
     /* Makes the MACs that prove that the transport's own datagrams, such as probes, come from a peer. NULL: they have
@@ -258,8 +258,7 @@ struct dgraft_bus_options {
     /* The address to listen on: "HOST:PORT" or "[IPv6]:PORT" for tcp, port 0: any; "tls+tcp://HOST:PORT";
      * "ws://HOST:PORT"; "ipc:///PATH"; or "inproc://NAME" within a process. NULL: do not listen. */
     const char *listen;
-    /* This node's id. The node dials peers with larger ids. Peers with smaller ids dial this node, which dials them
-     * only if it does not hear them (see peer_heard). 0: dial all peers. */
+    /* This node's id; 0: unknown. A datagram to this id is sent over all connections (see dgraft_bus_open). */
     dgraft_node_id self;
     /* Size of the largest datagram to send, at most 2 MiB; 0: 2 MiB. Received datagrams may always have 2 MiB. */
     size_t datagram_bytes_max;
@@ -272,17 +271,20 @@ struct dgraft_bus_options {
     const char *tls_authority;
 };
 
-/* Opens a transport on a BUS socket of nng (nanomsg-next-generation). Every connected peer receives everything that is
- * sent. Unreachable peers are dialed again. Peers' addresses have the form of options->listen. nng starts threads of
- * its own; after a fork only one of the processes may use the bus. Returns OK, CONFIG, ADDRESS, ADDRESS_IN_USE, NETWORK
- * or NO_MEMORY; UNSUPPORTED if the bus was left out of the build. After an error `why` has one sentence; it may be NULL
- * if `why_bytes` is 0. */
+/* Opens a transport on BUS sockets of nng (nanomsg-next-generation). Peers' addresses have the form of options->listen.
+ * It dials each peer, and sends that peer's datagrams over that connection. If a receiver cannot be dialed, all nodes
+ * that have dialed this one hear the datagram. If you call `peer_heard`, also send a datagram to options->self once a
+ * second, as the driver does: it shows the peers that their connections work.
+ *
+ * Returns OK, CONFIG, ADDRESS, ADDRESS_IN_USE or NETWORK; NO_MEMORY, also if nng cannot start its threads; UNSUPPORTED
+ * if the bus was left out of the build, or the process was forked after a use of nng. After an error `why` has one
+ * sentence; it may be NULL if `why_bytes` is 0. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_bus_open(const struct dgraft_bus_options *options,
                                                    struct dgraft_transport **out, char *why, size_t why_bytes);
 
 /* Opens a bus as dgraft_bus_open does, and also nng's survey sockets, which carry the classes QUESTION and ANSWER over
- * connections of their own. They listen at the bus's port plus 1,000, or at its name followed by "-survey". Options and
- * results are those of dgraft_bus_open. */
+ * connections of their own. They listen at the bus's port plus 1,000, or at its name followed by "-survey". A QUESTION
+ * also goes over the bus, so it may arrive twice. Options and results are those of dgraft_bus_open. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_survey_open(const struct dgraft_bus_options *options,
                                                       struct dgraft_transport **out, char *why, size_t why_bytes);
 

@@ -1,24 +1,17 @@
-/* The bus transport: nng's BUS protocol over tcp and ipc. Every connected peer receives everything that is sent, and
- * the frame names the receivers.
+/* The bus transport: nng's BUS protocol over tcp and ipc. This file has its operations, and follows host names.
  *
- * Of two peers the one with the smaller id dials. But a node with an empty log, because it joins or its disk was
- * replaced, does not know any address to dial. So the peer with the larger id dials a peer that it has not heard for
- * SILENT_MS. It hangs up as soon as the other one has dialed, because over two connections every message would arrive
- * twice.
+ *   send -> bus_links.c chooses sockets -> nng's queue of 16 for each connection -> tcp or ipc
+ *   receive <- bus_inbox.c <- nng's threads <- tcp or ipc
  *
- *   send -> one of 16 sends under way -> nng's thread copies it to each peer's queue of 16 -> tcp or ipc
+ * If a queue is full, nng drops the message silently, and bus_drops.c counts it. A peer may hear messages for others,
+ * so each frame names its receivers.
  *
  * Names of peers are looked up on another thread (udp_names.h). A peer whose address changes is dialed again. If the
- * host of this node gets another address, the node listens there, and dials all peers again.
- *
- * If either limit is reached, the message is dropped. If no place is free here, it counts as failed. If a peer's queue
- * is full, nng drops the message silently, and bus_drops.c counts it. nng's threads use only atomic numbers of this
- * transport. */
+ * host of this node gets another address, the node listens there, and dials all peers again. */
+#include "bus_links.h"
 #include "bus_parts.h"
-#include "library_thread.h"
 #include "min_max.h"
-#include "nng_endpoints.h"
-#include "pieces.h"
+#include "nng_start.h"
 #include "time_units.h"
 
 #include <stdio.h>
@@ -27,66 +20,20 @@
 #include <time.h>
 
 #define BUS_CLOSE_PAUSE_NS (10 * NS_PER_MS)
-#define BUS_SOURCES        64u
-
-/* Peers with smaller ids are dialed after SILENT_MS without a message. This is checked every LOOK_MS. */
-#define SILENT_MS 3000u
-#define LOOK_MS   DGRAFT_NNG_LOOK_MS
-
-/* Up to nng 1.5, received messages wait in the connections (see bus_close). From 1.6 on nng drops those that its queue
- * cannot hold, so that has space for everything that 16 peers may have in flight. */
-#define BUS_RECEIVE_DROPPING (16 * (int)BUS_QUEUE_MESSAGES)
-
-struct dgraft_bus;
-
-/* A message that nng has not yet copied to the peers' queues. */
-struct bus_send {
-    nng_aio *aio;
-    atomic_bool busy;
-    struct dgraft_bus *bus;
-};
-
-/* The remembered source of a connection, because asking for it is a system call. */
-struct bus_source {
-    int pipe;
-    int dialer; /* not above 0: the peer dialed this connection */
-    struct dgraft_address address;
-};
-
-/* Looks since the first message that a peer has not answered. */
-struct bus_silence {
-    uint32_t looks;      /* until now; 0: there is no such message */
-    uint32_t unanswered; /* until the newest message */
-};
+#define PEER_PREFIX        "bus peer "
 
 struct dgraft_bus {
     struct dgraft_transport transport;
-    nng_socket socket;
-    int descriptor;
-    dgraft_node_id self;
-    struct dgraft_nng_tls tls;
     char local[BUS_URL_BYTES];
-    dgraft_node_set added;
-    struct dgraft_nng_peer peers[DGRAFT_NODE_ID_MAX]; /* id is at [id - 1]; not known: its name has no address yet */
-    const char *schemes[DGRAFT_NODE_ID_MAX];          /* of the URLs of peers with names */
-    struct dgraft_udp_names *names;                   /* NULL: there are no names */
-    uint64_t url_changes;                             /* of any peer, and of this node */
+    const char *schemes[DGRAFT_NODE_ID_MAX]; /* of the URLs of peers with names; id is at [id - 1] */
+    struct dgraft_udp_names *names;          /* NULL: there are no names */
+    uint64_t url_changes;                    /* of any peer, and of this node */
     nng_listener listener;
     char *listen_name; /* HOST:PORT, if HOST is a name; otherwise NULL */
     const char *listen_scheme;
-    uint64_t heard_ms[DGRAFT_NODE_ID_MAX];    /* when each was added, or last heard on the bus, to within LOOK_MS */
-    uint64_t answered_ms[DGRAFT_NODE_ID_MAX]; /* when it was last heard at the address that this node dials, if it does,
-                                                 to within LOOK_MS */
-    struct bus_silence silences[DGRAFT_NODE_ID_MAX];
-    dgraft_node_set asked; /* peers that got a message since the last look, and were not heard after it */
-    dgraft_node_set heard; /* peers that have ever been heard: the others may have no reason to answer */
     uint64_t look_at_ms;
-    struct bus_send sends[BUS_QUEUE_MESSAGES];
-    struct bus_source sources[BUS_SOURCES]; /* pipe is at [pipe % BUS_SOURCES] */
     struct dgraft_transport_stats stats;
-    _Atomic uint64_t send_failures;
-    struct dgraft_nng_connections connections;
-    struct dgraft_bus_drops *drops;
+    struct bus_links links;
 };
 
 static struct dgraft_bus *bus_of(struct dgraft_transport *transport)
@@ -99,16 +46,16 @@ static const struct dgraft_bus *bus_of_const(const struct dgraft_transport *tran
     return (const struct dgraft_bus *)(const void *)transport;
 }
 
-/* Gives a peer an address, and dials it if this node is the one to dial. */
+/* Dials a peer, unless it has this address already. */
 static enum dgraft_status place(struct dgraft_bus *bus, dgraft_node_id id, const char *url)
 {
-    struct dgraft_nng_peer *peer = &bus->peers[id - 1];
-    if (peer->known && strcmp(peer->url, url) == 0) {
+    const char *in_use = dgraft_bus_url_in_use(&bus->transport, id);
+    if (in_use != NULL && strcmp(in_use, url) == 0) {
         return DGRAFT_OK;
     }
     bus->url_changes++;
-    dgraft_nng_peer_set(peer, url, &bus->connections);
-    return id > bus->self ? dgraft_nng_peer_dial(peer, bus->socket, &bus->tls) : DGRAFT_OK;
+    const enum dgraft_status status = dgraft_bus_links_dial(&bus->links, id, url);
+    return id > bus->links.self ? status : DGRAFT_OK; /* in all versions, a peer with a smaller id dials this node */
 }
 
 /* Reads the address at which this node listens. Returns false if that is not HOST:PORT. */
@@ -125,13 +72,13 @@ static bool own_address(const struct dgraft_bus *bus, struct dgraft_address *out
 static void check_host(struct dgraft_bus *bus)
 {
     struct dgraft_address own;
-    if (bus->listen_name == NULL || bus->self == 0 || !own_address(bus, &own)) {
+    if (bus->listen_name == NULL || bus->links.self == 0 || !own_address(bus, &own)) {
         return;
     }
     if (dgraft_udp_host_has(&own)) {
-        dgraft_udp_names_remove(bus->names, bus->self);
+        dgraft_udp_names_remove(bus->names, bus->links.self);
     } else {
-        (void)dgraft_udp_names_add(&bus->names, bus->self, bus->listen_name, AF_UNSPEC);
+        (void)dgraft_udp_names_add(&bus->names, bus->links.self, bus->listen_name, AF_UNSPEC);
     }
 }
 
@@ -145,7 +92,8 @@ static void follow_host(struct dgraft_bus *bus, const struct dgraft_address *add
 
     dgraft_bus_url_join(bus->listen_scheme, address, url);
     if (!own_address(bus, &gone) || !dgraft_udp_host_moved(&gone, address) ||
-        dgraft_nng_listen(bus->socket, url, &bus->tls, &listener, why, sizeof why) != DGRAFT_OK) {
+        dgraft_nng_listen(bus->links.listening->handle, url, &bus->links.tls, &listener, why, sizeof why) !=
+            DGRAFT_OK) {
         return;
     }
 
@@ -154,7 +102,7 @@ static void follow_host(struct dgraft_bus *bus, const struct dgraft_address *add
     dgraft_bus_url_text(url, listener, bus->local);
     bus->url_changes++;
     for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
-        dgraft_nng_peer_hang_up(&bus->peers[id - 1]); /* look_at_peers dials them */
+        dgraft_nng_peer_hang_up(&bus->links.of[id - 1].peer); /* look_at_peers dials them */
     }
 }
 
@@ -165,7 +113,7 @@ static void names_take(struct dgraft_bus *bus)
     char url[BUS_URL_BYTES];
     for (dgraft_node_id id = dgraft_udp_names_found(bus->names, &address); id != 0;
          id = dgraft_udp_names_found(bus->names, &address)) {
-        if (id == bus->self) {
+        if (id == bus->links.self) {
             follow_host(bus, &address);
             continue;
         }
@@ -194,17 +142,14 @@ static enum dgraft_status bus_peer_add(struct dgraft_transport *transport, dgraf
         status = place(bus, id, url);
     }
     if (status == DGRAFT_OK) {
-        if (!dgraft_node_set_has(bus->added, id)) {
-            bus->heard_ms[id - 1] = dgraft_nng_now_ms();
-        }
-        bus->added |= dgraft_node_set_of(id);
+        bus->links.added |= dgraft_node_set_of(id);
     }
     return status;
 }
 
 const char *dgraft_bus_url_in_use(const struct dgraft_transport *transport, dgraft_node_id id)
 {
-    const struct dgraft_nng_peer *peer = &bus_of_const(transport)->peers[id - 1];
+    const struct dgraft_nng_peer *peer = &bus_of_const(transport)->links.of[id - 1].peer;
     return peer->known ? peer->url : NULL;
 }
 
@@ -213,95 +158,29 @@ uint64_t dgraft_bus_url_changes(const struct dgraft_transport *transport)
     return bus_of_const(transport)->url_changes;
 }
 
-void dgraft_bus_ask(struct dgraft_transport *transport, dgraft_node_set peers)
-{
-    bus_of(transport)->asked |= peers;
-}
-
 uint32_t dgraft_bus_unanswered(const struct dgraft_transport *transport, dgraft_node_id id)
 {
-    return bus_of_const(transport)->silences[id - 1].unanswered;
+    return bus_of_const(transport)->links.of[id - 1].unanswered;
 }
 
-/* A peer that gets messages rarely is also heard rarely. So only the time between messages counts, not that after the
- * newest one. */
-static void look_at_silence(struct dgraft_bus *bus, dgraft_node_id id)
-{
-    struct bus_silence *silence = &bus->silences[id - 1];
-    const bool asked = dgraft_node_set_has(bus->asked & bus->heard, id);
-    silence->looks += asked || silence->looks > 0;
-    if (asked) {
-        silence->unanswered = silence->looks;
-    }
-}
-
-/* Dials peers that do not answer, or that should have dialed this node and did not; and finds out which addresses of
- * names work. */
+/* Looks after the connections, and finds out which addresses of names work. */
 static void look_at_peers(struct dgraft_bus *bus)
 {
-    const uint64_t now = dgraft_nng_now_ms();
-    dgraft_node_set answered = 0;
-    dgraft_node_set held = 0;
-    if (now < bus->look_at_ms) {
+    const uint64_t now_ms = dgraft_nng_now_ms();
+    if (now_ms < bus->look_at_ms) {
         return;
     }
 
-    bus->look_at_ms = now + LOOK_MS;
-    for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
-        struct dgraft_nng_peer *peer = &bus->peers[id - 1];
-        const bool heard = now - bus->heard_ms[id - 1] < SILENT_MS;
-        const bool dials = id > bus->self || !heard;
-        if (peer->known && !peer->dialed && dials) {
-            (void)dgraft_nng_peer_dial(peer, bus->socket, &bus->tls); /* after a failure it tries again */
-        }
-        look_at_silence(bus, id);
-        dgraft_nng_peer_tend(peer, bus->socket, &bus->tls, &bus->connections, bus->silences[id - 1].unanswered);
-        const bool connected = dgraft_nng_peer_connected(peer, &bus->connections);
-        answered |= now - bus->answered_ms[id - 1] < SILENT_MS ? dgraft_node_set_of(id) : 0;
-        held |= connected ? dgraft_node_set_of(id) : 0;
-    }
-
-    bus->asked = 0;
-    dgraft_udp_names_judge(bus->names, answered, held);
+    bus->look_at_ms = now_ms + DGRAFT_NNG_LOOK_MS;
+    const struct bus_look look = dgraft_bus_links_look(&bus->links);
+    dgraft_udp_names_judge(bus->names, look.answered, look.connected);
     check_host(bus);
-}
-
-/* Returns the connection that an address belongs to; NULL: none of the bus. */
-static const struct bus_source *connection_of(const struct dgraft_bus *bus, const struct dgraft_address *source)
-{
-    for (unsigned i = 0; i < BUS_SOURCES; i++) {
-        if (dgraft_address_equal(&bus->sources[i].address, source)) {
-            return &bus->sources[i];
-        }
-    }
-    return NULL;
 }
 
 static void bus_peer_heard(struct dgraft_transport *transport, dgraft_node_id id, const struct dgraft_address *source)
 {
-    struct dgraft_bus *bus = bus_of(transport);
-    if (!dgraft_node_id_valid(id)) {
-        return;
-    }
-
-    struct dgraft_nng_peer *peer = &bus->peers[id - 1];
-    const uint64_t now = dgraft_nng_now_ms();
-    /* A survey does not show that the bus is connected. */
-    if (now - bus->heard_ms[id - 1] >= LOOK_MS && connection_of(bus, source) != NULL) {
-        bus->heard_ms[id - 1] = now;
-    }
-    bus->silences[id - 1] = (struct bus_silence){.looks = 0};
-    bus->asked &= ~dgraft_node_set_of(id);
-    bus->heard |= dgraft_node_set_of(id);
-    if (id > bus->self && now - bus->answered_ms[id - 1] < LOOK_MS) {
-        return;
-    }
-
-    const struct bus_source *connection = peer->dialed ? connection_of(bus, source) : NULL;
-    if (!peer->dialed || (connection != NULL && connection->dialer == nng_dialer_id(peer->dialer))) {
-        bus->answered_ms[id - 1] = now;
-    } else if (id < bus->self && connection != NULL && connection->dialer <= 0) {
-        dgraft_nng_peer_hang_up(peer);
+    if (dgraft_node_id_valid(id)) {
+        dgraft_bus_links_heard(&bus_of(transport)->links, id, source);
     }
 }
 
@@ -309,86 +188,100 @@ static void bus_peer_remove(struct dgraft_transport *transport, dgraft_node_id i
 {
     if (dgraft_node_id_valid(id)) {
         struct dgraft_bus *bus = bus_of(transport);
-        bus->added &= ~dgraft_node_set_of(id);
         dgraft_udp_names_remove(bus->names, id);
-        dgraft_nng_peer_clear(&bus->peers[id - 1]);
-        bus->silences[id - 1] = (struct bus_silence){.looks = 0};
-        bus->heard &= ~dgraft_node_set_of(id);
+        dgraft_bus_links_remove(&bus->links, id);
     }
 }
 
-/* The address is only a name: a message to it reaches all peers, like every other. */
+/* The address is only a name, which stays the same when the peer's connections change. */
 static bool bus_peer_address(const struct dgraft_transport *transport, dgraft_node_id id, struct dgraft_address *out)
 {
-    if (!dgraft_node_id_valid(id) || !dgraft_node_set_has(bus_of_const(transport)->added, id)) {
+    if (!dgraft_node_id_valid(id) || !dgraft_node_set_has(bus_of_const(transport)->links.added, id)) {
         return false;
     }
     *out = (struct dgraft_address){0};
-    int size = snprintf((char *)out->bytes, sizeof out->bytes, "bus peer %u", (unsigned)id);
+    int size = snprintf((char *)out->bytes, sizeof out->bytes, PEER_PREFIX "%u", (unsigned)id);
     out->size = (uint32_t)size;
     return true;
 }
 
-/* Runs on a thread of nng, when the message is in each peer's queue, or the transport closes. */
-static void send_done(void *context)
+/* Returns the peer that bus_peer_address gives this address; 0: none. */
+static dgraft_node_id peer_named(const struct dgraft_transport *transport, const struct dgraft_address *address)
 {
-    struct bus_send *send = context;
-    if (nng_aio_result(send->aio) != 0) {
-        nng_msg_free(nng_aio_get_msg(send->aio));
-        atomic_fetch_add(&send->bus->send_failures, 1);
-    } else {
-        atomic_fetch_add(&send->bus->drops->handed_over, 1);
+    if (memcmp(address->bytes, PEER_PREFIX, sizeof PEER_PREFIX - 1) != 0) {
+        return 0;
     }
-    atomic_store(&send->busy, false);
+
+    for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
+        struct dgraft_address name;
+        if (bus_peer_address(transport, id, &name) && dgraft_address_equal(&name, address)) {
+            return id;
+        }
+    }
+    return 0;
 }
 
-/* Sends the next `bytes` of the pieces. Returns false if there is no free place: they are lost. */
-static bool send_message(struct dgraft_bus *bus, struct dgraft_pieces *pieces, size_t bytes)
+static struct bus_route choose_route(struct dgraft_bus *bus, const struct dgraft_outgoing *outgoing)
 {
-    struct bus_send *send = NULL;
-    nng_msg *message = NULL;
-    for (unsigned i = 0; i < BUS_QUEUE_MESSAGES && send == NULL; i++) {
-        send = atomic_load(&bus->sends[i].busy) ? NULL : &bus->sends[i];
+    if (outgoing->to != 0) {
+        return dgraft_bus_links_route(&bus->links, outgoing->to);
     }
 
-    if (send == NULL || nng_msg_alloc(&message, bytes) != 0) {
-        atomic_fetch_add(&bus->send_failures, 1);
-        return false;
+    const dgraft_node_id id = peer_named(&bus->transport, &outgoing->address);
+    if (id != 0) {
+        return dgraft_bus_links_route(&bus->links, dgraft_node_set_of(id));
     }
+    return dgraft_bus_links_route_back(&bus->links, &outgoing->address);
+}
 
-    dgraft_pieces_copy(pieces, nng_msg_body(message), bytes);
-    bus->stats.sent_datagrams++;
-    bus->stats.sent_bytes += bytes;
-    atomic_store(&send->busy, true);
-    nng_aio_set_msg(send->aio, message);
-    dgraft_nng_send(bus->socket, send->aio);
-    return true;
+/* Sends the datagrams of `outgoing`, each as a message. Without a connection they are lost, as on a network. */
+static void send_on(struct dgraft_bus *bus, struct bus_socket *socket, const struct dgraft_outgoing *outgoing,
+                    size_t unit)
+{
+    struct dgraft_pieces pieces = {.items = outgoing->pieces, .count = outgoing->piece_count};
+    size_t left = dgraft_pieces_bytes(outgoing->pieces, outgoing->piece_count);
+    while (left > 0 && dgraft_bus_socket_is_connected(socket)) {
+        const size_t bytes = dgraft_min_size(left, unit);
+        if (!dgraft_bus_socket_send(socket, &pieces, bytes)) {
+            bus->stats.send_failures++;
+            return;
+        }
+        bus->stats.sent_datagrams++;
+        bus->stats.sent_bytes += bytes;
+        left -= bytes;
+    }
 }
 
 /* A node that does not know the members' addresses yet can still answer those that have dialed it. */
-static bool reaches_somebody(const struct dgraft_bus *bus, const struct dgraft_outgoing *outgoing)
+static bool has_receiver(const struct dgraft_bus *bus, const struct dgraft_outgoing *outgoing)
 {
-    return outgoing->to == 0 ? outgoing->address.size != 0
-                             : (outgoing->to & bus->added) != 0 || atomic_load(&bus->connections.count) > 0;
+    const struct bus_links *links = &bus->links;
+    if (outgoing->to == 0) {
+        return outgoing->address.size != 0;
+    }
+    const dgraft_node_set known = links->added | (links->self != 0 ? dgraft_node_set_of(links->self) : 0);
+    return (outgoing->to & known) != 0 || dgraft_bus_socket_is_connected(links->listening);
 }
 
 static enum dgraft_status bus_send(struct dgraft_transport *transport, const struct dgraft_outgoing *outgoing)
 {
     struct dgraft_bus *bus = bus_of(transport);
-    size_t left = dgraft_pieces_bytes(outgoing->pieces, outgoing->piece_count);
-    size_t unit = outgoing->segment_bytes != 0 ? outgoing->segment_bytes : left;
+    const size_t bytes = dgraft_pieces_bytes(outgoing->pieces, outgoing->piece_count);
+    const size_t unit = outgoing->segment_bytes != 0 ? outgoing->segment_bytes : bytes;
     if (unit > transport->datagram_bytes_max) {
         return DGRAFT_STATUS_TOO_LARGE;
     }
-    if (!reaches_somebody(bus, outgoing)) {
-        atomic_fetch_add(&bus->send_failures, 1);
+    if (!has_receiver(bus, outgoing)) {
+        bus->stats.send_failures++;
         return DGRAFT_OK;
     }
 
-    bus->asked |= outgoing->to;
-    struct dgraft_pieces pieces = {.items = outgoing->pieces, .count = outgoing->piece_count};
-    while (left > 0 && send_message(bus, &pieces, dgraft_min_size(left, unit))) {
-        left -= dgraft_min_size(left, unit);
+    const struct bus_route route = choose_route(bus, outgoing);
+    for (dgraft_node_set left = route.dialed; left != 0; left &= left - 1) {
+        send_on(bus, bus->links.of[dgraft_node_set_first(left) - 1].socket, outgoing, unit);
+    }
+    if (route.by_listener) {
+        send_on(bus, bus->links.listening, outgoing, unit);
     }
     return DGRAFT_OK;
 }
@@ -400,28 +293,15 @@ static void bus_flush(struct dgraft_transport *transport)
     look_at_peers(bus);
 }
 
-/* nng does not use an id of a connection again before two billion others. */
-static const struct dgraft_address *remembered_source(struct dgraft_bus *bus, nng_pipe pipe)
-{
-    int id = nng_pipe_id(pipe);
-    struct bus_source *source = &bus->sources[(unsigned)id % BUS_SOURCES];
-    if (source->pipe != id) {
-        source->pipe = id;
-        source->dialer = nng_dialer_id(nng_pipe_dialer(pipe));
-        dgraft_bus_source(pipe, &source->address);
-    }
-    return &source->address;
-}
-
 static size_t bus_receive(struct dgraft_transport *transport, struct dgraft_datagram *out, size_t count)
 {
     struct dgraft_bus *bus = bus_of(transport);
+    struct bus_message received;
     size_t taken = 0;
-    nng_msg *message = NULL;
 
-    while (taken < count && nng_recvmsg(bus->socket, &message, NNG_FLAG_NONBLOCK) == 0) {
-        const struct dgraft_address *source = remembered_source(bus, nng_msg_get_pipe(message));
-        if (!dgraft_nng_datagram(message, &out[taken])) {
+    while (taken < count && dgraft_bus_inbox_take(&bus->links.inbox, &received)) {
+        const struct dgraft_address *source = dgraft_bus_links_source(&bus->links, &received);
+        if (!dgraft_nng_datagram(received.message, &out[taken])) {
             bus->stats.dropped_overflow++;
             continue;
         }
@@ -435,7 +315,7 @@ static size_t bus_receive(struct dgraft_transport *transport, struct dgraft_data
 
 static int bus_descriptor(const struct dgraft_transport *transport)
 {
-    return bus_of_const(transport)->descriptor;
+    return bus_of_const(transport)->links.inbox.descriptor;
 }
 
 static void bus_local_address(const struct dgraft_transport *transport, char *text, size_t text_bytes)
@@ -447,21 +327,15 @@ static void bus_stats(const struct dgraft_transport *transport, struct dgraft_tr
 {
     const struct dgraft_bus *bus = bus_of_const(transport);
     *stats = bus->stats;
-    stats->send_failures = atomic_load(&bus->send_failures) + dgraft_bus_drops_count(bus->drops);
+    stats->send_failures += dgraft_bus_drops_count(bus->links.drops);
     stats->unresolved = dgraft_udp_names_unresolved(bus->names);
 }
 
-static void *close_socket(void *context)
+static void *close_sockets(void *context)
 {
     struct dgraft_bus *bus = context;
-    dgraft_nng_close(bus->socket); /* ends all sends, whether successful or not */
-    for (unsigned i = 0; i < BUS_QUEUE_MESSAGES; i++) {
-        if (bus->sends[i].aio != NULL) {
-            nng_aio_free(bus->sends[i].aio); /* waits for its callback */
-        }
-    }
+    dgraft_bus_links_close(&bus->links);
     free(bus->listen_name);
-    free(bus->drops);
     free(bus);
     return NULL;
 }
@@ -470,11 +344,14 @@ static void *close_socket(void *context)
  * and can be closed safely (see nng_endpoints.c). The peer also has time to read what was sent to it. */
 static void bus_close(struct dgraft_transport *transport)
 {
-    struct timespec pause = {.tv_nsec = BUS_CLOSE_PAUSE_NS};
-    dgraft_udp_names_close(bus_of(transport)->names);
+    struct dgraft_bus *bus = bus_of(transport);
+    const struct timespec pause = {.tv_nsec = BUS_CLOSE_PAUSE_NS};
+    dgraft_udp_names_close(bus->names);
+    dgraft_bus_inbox_stop(&bus->links.inbox);
     (void)nanosleep(&pause, NULL);
-    dgraft_nng_stop_receiving(bus_of(transport)->listener, bus_of(transport)->peers);
-    dgraft_nng_close_in_time(close_socket, bus_of(transport));
+
+    dgraft_bus_links_stop(&bus->links, bus->listener);
+    dgraft_nng_close_in_time(close_sockets, bus);
 }
 
 static const struct dgraft_transport_ops bus_ops = {.name = "bus",
@@ -490,46 +367,6 @@ static const struct dgraft_transport_ops bus_ops = {.name = "bus",
                                                     .close = bus_close,
                                                     .peer_heard = bus_peer_heard};
 
-/* Runs on a thread of nng, when a connection is ready for sending. */
-static void connection_came(nng_pipe pipe, nng_pipe_ev event, void *drops)
-{
-    (void)event;
-    dgraft_bus_drops_watch(drops, nng_pipe_id(pipe));
-}
-
-/* Sets the sizes of nng's queues. A send is complete when its message is in the queue of each peer. Up to nng 1.5 there
- * is another queue before these, which this switches off. From 1.6 on the option sets the length of the peers' queues,
- * and 0 is refused. The version of the linked library decides, which may differ from that of the headers. */
-static int buffers_set(nng_socket socket)
-{
-    if (nng_socket_set_int(socket, NNG_OPT_SENDBUF, 0) == 0) {
-        return dgraft_nng_receive_unqueued(socket);
-    }
-    int error = nng_socket_set_int(socket, NNG_OPT_SENDBUF, (int)BUS_QUEUE_MESSAGES);
-    return error != 0 ? error : nng_socket_set_int(socket, NNG_OPT_RECVBUF, BUS_RECEIVE_DROPPING);
-}
-
-static int options_set(struct dgraft_bus *bus)
-{
-    nng_socket socket = bus->socket;
-    int error = dgraft_nng_socket_prepare(socket, &bus->connections);
-    if (error == 0) {
-        error = buffers_set(socket);
-    }
-    if (error == 0) {
-        error = nng_pipe_notify(socket, NNG_PIPE_EV_ADD_POST, connection_came, bus->drops);
-    }
-    if (error == 0) {
-        error = dgraft_nng_receive_descriptor(socket, &bus->descriptor);
-    }
-
-    for (unsigned i = 0; i < BUS_QUEUE_MESSAGES && error == 0; i++) {
-        bus->sends[i].bus = bus;
-        error = nng_aio_alloc(&bus->sends[i].aio, send_done, &bus->sends[i]);
-    }
-    return error;
-}
-
 static enum dgraft_status start_listening(struct dgraft_bus *bus, const char *listen, char *why, size_t why_bytes)
 {
     char url[BUS_URL_BYTES];
@@ -539,7 +376,7 @@ static enum dgraft_status start_listening(struct dgraft_bus *bus, const char *li
         return status;
     }
 
-    status = dgraft_nng_listen(bus->socket, url, &bus->tls, &bus->listener, why, why_bytes);
+    status = dgraft_nng_listen(bus->links.listening->handle, url, &bus->links.tls, &bus->listener, why, why_bytes);
     if (status != DGRAFT_OK) {
         return status;
     }
@@ -561,47 +398,26 @@ enum dgraft_status dgraft_bus_open(const struct dgraft_bus_options *options, str
         return DGRAFT_STATUS_CONFIG;
     }
 
-    struct dgraft_bus *bus = calloc(1, sizeof *bus);
-    struct dgraft_bus_drops *drops = calloc(1, sizeof *drops);
-    if (bus == NULL || drops == NULL) {
-        free(bus);
-        free(drops);
-        snprintf(why, why_bytes, "out of memory for a socket");
-        return DGRAFT_STATUS_NO_MEMORY;
+    enum dgraft_status status = dgraft_nng_start(why, why_bytes);
+    if (status != DGRAFT_OK) {
+        return status;
     }
 
-    bus->self = options->self;
-    bus->drops = drops;
-    bus->tls = (struct dgraft_nng_tls){.identity = options->tls_identity, .authority = options->tls_authority};
+    struct dgraft_bus *bus = calloc(1, sizeof *bus);
+    const int error = bus != NULL ? dgraft_bus_links_open(&bus->links, options) : NNG_ENOMEM;
+    if (error != 0) {
+        snprintf(why, why_bytes, "cannot make a bus: %s", dgraft_nng_error_text(error));
+        free(bus);
+        return dgraft_nng_status(error);
+    }
+
     bus->transport = (struct dgraft_transport){.ops = &bus_ops,
                                                .datagram_bytes_max = datagram,
                                                .one_send_for_all = true,
                                                .overhears = true,
                                                .on_way_max = BUS_QUEUE_MESSAGES};
     snprintf(bus->local, sizeof bus->local, "nowhere");
-    sigset_t signals;
-    dgraft_signals_block(&signals); /* nng starts its threads here */
-    int error = dgraft_nng_start();
-    if (error == 0) {
-        error = nng_bus0_open(&bus->socket);
-    }
-
-    dgraft_signals_restore(&signals);
-    if (error != 0) {
-        snprintf(why, why_bytes, "cannot make a bus: %s", dgraft_nng_error_text(error));
-        free(drops);
-        free(bus);
-        return dgraft_nng_status(error);
-    }
-
-    enum dgraft_status status = DGRAFT_OK;
-    error = options_set(bus);
-    if (error != 0) {
-        snprintf(why, why_bytes, "cannot set up a bus: %s", dgraft_nng_error_text(error));
-        status = dgraft_nng_status(error);
-    } else if (options->listen != NULL) {
-        status = start_listening(bus, options->listen, why, why_bytes);
-    }
+    status = options->listen != NULL ? start_listening(bus, options->listen, why, why_bytes) : DGRAFT_OK;
     if (status != DGRAFT_OK) {
         bus_close(&bus->transport);
         return status;

@@ -1,4 +1,6 @@
 /* Replaces the bus and survey transports in builds without nng (DGRAFT_BUS=OFF). */
+#include "nng_warning.h"
+
 #include <dgraft/transport.h>
 
 #include <stdio.h>
@@ -17,4 +19,9 @@ enum dgraft_status dgraft_survey_open(const struct dgraft_bus_options *options, 
                                       char *why, size_t why_bytes)
 {
     return dgraft_bus_open(options, out, why, why_bytes);
+}
+
+const char *dgraft_nng_warning(void)
+{
+    return NULL;
 }

@@ -1,23 +1,33 @@
-/* Counts the messages that nng drops silently (bus_parts.h explains how). */
-#include "bus_parts.h"
+/* Counts the messages that nng drops silently (bus_drops.h explains how). */
+#include "bus_drops.h"
+
+#include "nng_version.h"
 
 #include <string.h>
 
-#define WAITING_MAX (BUS_QUEUE_MESSAGES + 1) /* the queue, and the message being sent */
+/* The queues of the socket and of the connection, and the message that has just left each. */
+#define WAITING_MAX (2 * (BUS_QUEUE_MESSAGES + 1))
 
-void dgraft_bus_drops_watch(struct dgraft_bus_drops *drops, int pipe)
+void dgraft_bus_drops_watch(struct bus_drops *drops, int pipe, const _Atomic uint64_t *handed_over)
 {
-    struct dgraft_bus_watch *watch = &drops->watched[(unsigned)pipe % BUS_WATCHED];
-    atomic_store(&watch->before, atomic_load(&drops->handed_over));
+    struct bus_watch *watch = &drops->watched[(unsigned)pipe % BUS_WATCHED];
+    atomic_store(&watch->pipe, 0);
+    atomic_store(&watch->handed_over, handed_over);
+    atomic_store(&watch->before, atomic_load(handed_over));
     atomic_store(&watch->pipe, pipe);
 }
 
 /* Compares how many messages a connection sent with how many it should have. */
-static void compare(struct dgraft_bus_drops *drops, int pipe, uint64_t sent)
+static void compare(struct bus_drops *drops, int pipe, uint64_t sent)
 {
-    struct dgraft_bus_watch *watch = &drops->watched[(unsigned)pipe % BUS_WATCHED];
+    struct bus_watch *watch = &drops->watched[(unsigned)pipe % BUS_WATCHED];
     if (atomic_load(&watch->pipe) != pipe) {
-        return; /* it belongs to another socket, or another connection uses its place */
+        return; /* it belongs to another transport, or another connection uses its place */
+    }
+
+    const uint64_t given = atomic_load(atomic_load(&watch->handed_over)) - atomic_load(&watch->before);
+    if (atomic_load(&watch->pipe) != pipe) {
+        return; /* another connection has just taken its place */
     }
     if (watch->seen != pipe) {
         drops->dropped += watch->dropped;
@@ -25,13 +35,12 @@ static void compare(struct dgraft_bus_drops *drops, int pipe, uint64_t sent)
         watch->seen = pipe;
     }
 
-    const uint64_t given = atomic_load(&drops->handed_over) - atomic_load(&watch->before);
     if (given > sent + WAITING_MAX + watch->dropped) {
         watch->dropped = given - sent - WAITING_MAX;
     }
 }
 
-uint64_t dgraft_bus_drops_count(struct dgraft_bus_drops *drops)
+uint64_t dgraft_bus_drops_count(struct bus_drops *drops)
 {
     nng_stat *all = NULL;
     if (nng_stats_get(&all) == 0) {

@@ -5,8 +5,6 @@
 #include "nng_endpoints.h"
 #include "udp_parts.h"
 
-#include <stdatomic.h>
-
 #define BUS_URL_BYTES DGRAFT_NNG_URL_BYTES
 
 /* Writes an address to listen at as a URL for nng, with tcp if no scheme is given. Names are resolved in the same way
@@ -25,9 +23,7 @@ void dgraft_bus_url_join(const char *scheme, const struct dgraft_address *addres
 const char *dgraft_bus_url_in_use(const struct dgraft_transport *transport, dgraft_node_id id);
 uint64_t dgraft_bus_url_changes(const struct dgraft_transport *transport);
 
-/* Says that these peers got a question in another way. Returns for how many looks a peer has not answered (see
- * dgraft_nng_peer_tend). */
-void dgraft_bus_ask(struct dgraft_transport *transport, dgraft_node_set peers);
+/* Returns for how many looks a peer has not answered (see dgraft_nng_peer_tend). */
 uint32_t dgraft_bus_unanswered(const struct dgraft_transport *transport, dgraft_node_id id);
 
 /* Changes the address of a bus into that of its surveys: a port that is BUS_SURVEY_PORTS higher, or a name followed by
@@ -40,31 +36,5 @@ void dgraft_bus_url_text(const char *url, nng_listener listener, char text[BUS_U
 
 /* Writes the address of a connection's other end. */
 void dgraft_bus_source(nng_pipe pipe, struct dgraft_address *out);
-
-/* Counts dropped messages. nng drops a message silently if a peer's queue is full. But it counts the messages sent on
- * each connection, and this transport counts those handed to nng for all connections. The difference, less those that
- * may still wait, was dropped. */
-#define BUS_QUEUE_MESSAGES 16u /* length of nng's queue for each peer */
-#define BUS_WATCHED        128u
-
-struct dgraft_bus_watch {
-    _Atomic int pipe;        /* nng's threads write this and `before`; 0: none */
-    _Atomic uint64_t before; /* messages handed over before this connection existed */
-    int seen;                /* the pipe that `dropped` counts for */
-    uint64_t dropped;
-};
-
-struct dgraft_bus_drops {
-    _Atomic uint64_t handed_over;                 /* messages that nng accepted for all connections */
-    struct dgraft_bus_watch watched[BUS_WATCHED]; /* pipe is at [pipe % BUS_WATCHED] */
-    uint64_t dropped;                             /* on closed connections */
-};
-
-/* Runs on a thread of nng, when a connection is ready for sending. */
-void dgraft_bus_drops_watch(struct dgraft_bus_drops *drops, int pipe);
-
-/* Returns how many messages were dropped, at least: up to 17 per connection may still wait. This reads all of nng's
- * counters, which takes some microseconds for each socket and connection of the process. */
-uint64_t dgraft_bus_drops_count(struct dgraft_bus_drops *drops);
 
 #endif

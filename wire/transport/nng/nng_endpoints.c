@@ -6,9 +6,9 @@
  *   3. the callback asks, is refused silently, and the receive that nng waits for never ends.
  * The only thread that cleans up connections waits for it for ever. All later closes in the process then hang, and a
  * lost peer is not dialed again. So a dialer or socket is closed only if its connections have accepted no message for a
- * moment (dgraft_nng_peer_clear, dgraft_nng_stop_receiving), and a close that takes too long is abandoned
- * (dgraft_nng_close_in_time). One case cannot be avoided here: a peer that dies during heavy traffic in both
- * directions. docs/failures.md says what to do. */
+ * moment (dgraft_nng_peer_clear, dgraft_nng_peer_stop_receiving), and a close that takes too long is abandoned
+ * (dgraft_nng_close_in_time). One case cannot be avoided here: a send fails on a connection that has unread
+ * messages. So a node warns of this version (dgraft_nng_warning). */
 #include "nng_endpoints.h"
 
 #include "clock.h"
@@ -138,6 +138,7 @@ enum dgraft_status dgraft_nng_listen(nng_socket socket, const char *url, const s
         error = dgraft_nng_listener_tls(*out, tls->identity, tls->authority);
     }
     if (error == 0) {
+        (void)nng_listener_set_bool(*out, NNG_OPT_TCP_KEEPALIVE, true); /* ipc has no such option */
         error = nng_listener_start(*out, 0);
     }
     if (error == NNG_EADDRINUSE) {
@@ -159,18 +160,20 @@ static void close_dialer(nng_dialer dialer)
     (void)nng_dialer_close(dialer);
 }
 
-void dgraft_nng_stop_receiving(nng_listener listener, const struct dgraft_nng_peer peers[DGRAFT_NODE_ID_MAX])
+void dgraft_nng_peer_stop_receiving(const struct dgraft_nng_peer *peer)
+{
+    if (peer->dialed) {
+        (void)nng_dialer_set_size(peer->dialer, NNG_OPT_RECVMAXSZ, 1);
+    }
+    if (peer->leaving) {
+        (void)nng_dialer_set_size(peer->earlier, NNG_OPT_RECVMAXSZ, 1);
+    }
+}
+
+void dgraft_nng_listener_stop_receiving(nng_listener listener)
 {
     const struct timespec pause = {.tv_nsec = HANG_UP_PAUSE_NS};
     (void)nng_listener_set_size(listener, NNG_OPT_RECVMAXSZ, 1);
-    for (const struct dgraft_nng_peer *peer = peers; peer < peers + DGRAFT_NODE_ID_MAX; peer++) {
-        if (peer->dialed) {
-            (void)nng_dialer_set_size(peer->dialer, NNG_OPT_RECVMAXSZ, 1);
-        }
-        if (peer->leaving) {
-            (void)nng_dialer_set_size(peer->earlier, NNG_OPT_RECVMAXSZ, 1);
-        }
-    }
     (void)nanosleep(&pause, NULL);
 }
 
@@ -218,6 +221,8 @@ enum dgraft_status dgraft_nng_peer_dial(struct dgraft_nng_peer *peer, nng_socket
         return DGRAFT_STATUS_CONFIG;
     }
 
+    (void)nng_dialer_set_bool(peer->dialer, NNG_OPT_TCP_KEEPALIVE, true); /* ipc has no such option */
+
     /* nng dials in the background and repeats it, so the peer need not be there yet. */
     if (nng_dialer_start(peer->dialer, NNG_FLAG_NONBLOCK) != 0) {
         stop_dialing(peer);
@@ -240,9 +245,21 @@ void dgraft_nng_peer_set(struct dgraft_nng_peer *peer, const char *url,
     peer->known = true;
 }
 
+/* A local connection cannot die unnoticed, so its silent peer is paused. If a new connection were closed before that
+ * peer accepts it, nng 1.5.2 would end its listener (nng's issue 1518). */
+static bool is_local(const struct dgraft_nng_peer *peer)
+{
+    static const char scheme[] = "ipc://";
+    return strncmp(peer->url, scheme, sizeof scheme - 1) == 0;
+}
+
 void dgraft_nng_peer_tend(struct dgraft_nng_peer *peer, nng_socket socket, const struct dgraft_nng_tls *tls,
                           const struct dgraft_nng_connections *connections, uint32_t unanswered)
 {
+    if (peer->known && !peer->dialed) {
+        (void)dgraft_nng_peer_dial(peer, socket, tls); /* after a failure, the next look tries again */
+    }
+
     const bool here = dgraft_nng_peer_connected(peer, connections);
     if (unanswered == 0) {
         peer->max_wait = DIAL_LOOKS;
@@ -254,7 +271,10 @@ void dgraft_nng_peer_tend(struct dgraft_nng_peer *peer, nng_socket socket, const
     if (peer->leaving && (here || silent || !connected(peer->earlier, connections))) {
         leave_earlier(peer);
     }
-    if (!peer->dialed || peer->looks <= (here ? peer->max_wait : DIAL_LOOKS) || (here && !silent)) {
+    if (!peer->dialed || peer->looks <= (here ? peer->max_wait : DIAL_LOOKS)) {
+        return;
+    }
+    if (here && (!silent || is_local(peer))) {
         return;
     }
     if (here && peer->max_wait < MAX_WAIT_LIMIT_LOOKS) {

@@ -64,7 +64,7 @@ void dgraft_nng_peer_hang_up(struct dgraft_nng_peer *peer);
 
 /* Looks after a connection. To be called about every DGRAFT_NNG_LOOK_MS; time is counted in these looks, because the
  * clock also goes on while this process is stopped. `unanswered`: for how many looks the peer has got messages and said
- * nothing. A peer that does not answer, or cannot be connected, is dialed again. TCP by itself repeats lost packets
+ * nothing. A known peer is dialed again if it does not answer or cannot be connected. TCP by itself repeats lost packets
  * after ever longer pauses: once the network was interrupted, it would take as long again until the peer is heard. */
 #define DGRAFT_NNG_LOOK_MS 500u
 void dgraft_nng_peer_tend(struct dgraft_nng_peer *peer, nng_socket socket, const struct dgraft_nng_tls *tls,
@@ -77,8 +77,10 @@ bool dgraft_nng_peer_connected(const struct dgraft_nng_peer *peer, const struct 
  * memory, the message is lost, and this returns false. */
 bool dgraft_nng_datagram(nng_msg *message, struct dgraft_datagram *out);
 
-/* Call it before their socket is closed: each connection then ends with its next message. `listener` may be all zero. */
-void dgraft_nng_stop_receiving(nng_listener listener, const struct dgraft_nng_peer peers[DGRAFT_NODE_ID_MAX]);
+/* Call these before the socket is closed, the listener's last: each connection then ends with its next message.
+ * `listener` may be all zero. */
+void dgraft_nng_peer_stop_receiving(const struct dgraft_nng_peer *peer);
+void dgraft_nng_listener_stop_receiving(nng_listener listener);
 
 /* Runs `close`, and abandons it if it does not end in time (see nng_endpoints.c). */
 void dgraft_nng_close_in_time(void *(*close)(void *context), void *context);

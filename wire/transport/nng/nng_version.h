@@ -1,5 +1,5 @@
-/* The differences between versions of nng. 1.5 (Debian 12) is tested; 2.0 has other names for the same functions. No
- * other file may depend on nng's version. */
+/* The differences between versions of nng. 1.5 and 1.11 are tested; 2.0 has other names for the same functions. No
+ * other file may depend on the version of nng's headers. */
 #ifndef DGRAFT_NNG_VERSION_H
 #define DGRAFT_NNG_VERSION_H
 
@@ -12,11 +12,16 @@
 #include <nng/supplemental/tls/tls.h>
 #endif
 
-/* Initializes the library. Returns 0 or an nng error. */
-static inline int dgraft_nng_start(void)
+/* Initializes the library, which starts its threads. Returns 0 or an nng error. */
+static inline int dgraft_nng_initialize(void)
 {
 #if NNG_MAJOR_VERSION < 2
-    return 0; /* it initializes itself */
+    nng_aio *first = NULL; /* it initializes itself at its first use */
+    const int error = nng_aio_alloc(&first, NULL, NULL);
+    if (error == 0) {
+        nng_aio_free(first);
+    }
+    return error;
 #else
     return (int)nng_init(NULL);
 #endif
@@ -61,13 +66,13 @@ static inline void dgraft_nng_close(nng_socket socket)
 #endif
 }
 
-/* Begins to send the message in `aio`. */
-static inline void dgraft_nng_send(nng_socket socket, nng_aio *aio)
+/* Begins to receive a message into `aio`. */
+static inline void dgraft_nng_receive(nng_socket socket, nng_aio *aio)
 {
 #if NNG_MAJOR_VERSION < 2
-    nng_send_aio(socket, aio);
+    nng_recv_aio(socket, aio);
 #else
-    nng_socket_send(socket, aio);
+    nng_socket_recv(socket, aio);
 #endif
 }
 

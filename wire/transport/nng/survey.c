@@ -6,7 +6,10 @@
  *
  * One survey is open at a time, because a candidate asks one question at a time. The next question ends it, and answers
  * still in flight are lost. An answer goes over the bus if it is late, if 63 newer questions have replaced its token,
- * or if the question was answered before. If no survey was answered for a while, questions also go over the bus.
+ * or if the question was answered before.
+ *
+ * Each question also goes over the bus. The surveys' connections are idle while a leader stays, so a firewall may have
+ * forgotten them by the time that they are needed.
  *
  * A survey does not expire, because nng 1.5.2 would deadlock, most likely after a pause of the process:
  *   1. the survey's timer fires, and its callback is about to lock the socket;
@@ -29,7 +32,6 @@
 
 #define ANSWER_LATE_MS 50        /* time after which an answer goes over the bus */
 #define SURVEY_MS      INT32_MAX /* 24 days, the most that nng accepts */
-#define UNANSWERED_MS  3000u     /* time after which questions also go over the bus */
 #define OPEN_TRIES     16
 #define ASKED          64u /* how many questions are remembered for their answers: one from each node */
 #define ROUTE_BYTES    8u  /* the connection and the survey of a question that came directly from its surveyor */
@@ -50,7 +52,6 @@ struct survey {
     struct dgraft_nng_peer peers[DGRAFT_NODE_ID_MAX]; /* their respondents; id is at [id - 1] */
     struct asked asked[ASKED];                        /* token is at [token % ASKED] */
     uint64_t next_token;
-    uint64_t unanswered_since_ms;              /* the time of the first survey after the last answer; 0: none */
     int answers;                               /* polls readable if the surveyor has an answer */
     int descriptor;                            /* polls readable if one of the three sockets does */
     struct dgraft_nng_connections respondents; /* to other nodes' respondents */
@@ -95,22 +96,12 @@ static bool send_message(nng_socket socket, nng_msg *message)
     return true;
 }
 
-/* Sends a question as a survey. Returns false if the bus must carry it, too. That may still reach a node if no respondent
- * is connected, or if nng has lost a connection without noticing (nng_endpoints.c). */
-static bool ask(struct survey *survey, const struct dgraft_outgoing *outgoing, size_t bytes)
+static void ask(struct survey *survey, const struct dgraft_outgoing *outgoing, size_t bytes)
 {
-    if (atomic_load(&survey->respondents.count) == 0) {
-        return false;
+    nng_msg *message = atomic_load(&survey->respondents.count) > 0 ? message_of(survey, outgoing, bytes) : NULL;
+    if (message != NULL) {
+        (void)send_message(survey->surveyor, message);
     }
-
-    const uint64_t now_ms = dgraft_nng_now_ms();
-    nng_msg *message = message_of(survey, outgoing, bytes);
-    dgraft_bus_ask(survey->bus, outgoing->to);
-    if (survey->unanswered_since_ms == 0) {
-        survey->unanswered_since_ms = now_ms;
-    }
-    return message != NULL && send_message(survey->surveyor, message) &&
-           now_ms - survey->unanswered_since_ms < UNANSWERED_MS;
 }
 
 /* Sends an answer to a survey. Returns false if that is impossible. */
@@ -135,9 +126,11 @@ static enum dgraft_status survey_send(struct dgraft_transport *transport, const 
 {
     struct survey *survey = survey_of(transport);
     const size_t bytes = dgraft_pieces_bytes(outgoing->pieces, outgoing->piece_count);
-    if (outgoing->to != 0 && outgoing->segment_bytes == 0 && bytes <= transport->datagram_bytes_max &&
-        ((outgoing->class_ == DGRAFT_SEND_QUESTION && ask(survey, outgoing, bytes)) ||
-         (outgoing->class_ == DGRAFT_SEND_ANSWER && answer(survey, outgoing, bytes)))) {
+    const bool fits = outgoing->to != 0 && outgoing->segment_bytes == 0 && bytes <= transport->datagram_bytes_max;
+    if (fits && outgoing->class_ == DGRAFT_SEND_QUESTION) {
+        ask(survey, outgoing, bytes);
+    }
+    if (fits && outgoing->class_ == DGRAFT_SEND_ANSWER && answer(survey, outgoing, bytes)) {
         return DGRAFT_OK;
     }
     return survey->bus->ops->send(survey->bus, outgoing);
@@ -205,11 +198,7 @@ static void look_at_peers(struct survey *survey)
 
     survey->look_at_ms = now + DGRAFT_NNG_LOOK_MS;
     for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
-        struct dgraft_nng_peer *peer = &survey->peers[id - 1];
-        if (peer->known && !peer->dialed) {
-            (void)dgraft_nng_peer_dial(peer, survey->surveyor, &survey->tls);
-        }
-        dgraft_nng_peer_tend(peer, survey->surveyor, &survey->tls, &survey->respondents,
+        dgraft_nng_peer_tend(&survey->peers[id - 1], survey->surveyor, &survey->tls, &survey->respondents,
                              dgraft_bus_unanswered(survey->bus, id));
     }
 }
@@ -287,9 +276,6 @@ static size_t survey_receive(struct dgraft_transport *transport, struct dgraft_d
 {
     struct survey *survey = survey_of(transport);
     size_t taken = receive_from(survey, survey->surveyor, out, count);
-    if (taken > 0) {
-        survey->unanswered_since_ms = 0;
-    }
     taken += receive_from(survey, survey->respondent, out + taken, count - taken);
     return taken < count ? taken + survey->bus->ops->receive(survey->bus, out + taken, count - taken) : taken;
 }
@@ -369,7 +355,10 @@ static void survey_close(struct dgraft_transport *transport)
 {
     struct survey *survey = survey_of(transport);
     survey->bus->ops->close(survey->bus);
-    dgraft_nng_stop_receiving(survey->listener, survey->peers);
+    for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
+        dgraft_nng_peer_stop_receiving(&survey->peers[id - 1]);
+    }
+    dgraft_nng_listener_stop_receiving(survey->listener);
     dgraft_nng_close_in_time(close_sockets, survey);
 }
 

@@ -19,7 +19,6 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define SILENT_MS     3000 /* a peer that should dial is dialed after this time */
 #define LARGEST_BYTES (2u * 1024 * 1024)
 
 enum kind { TCP = 1, IPC = 2 };
@@ -78,8 +77,8 @@ static void trio_open(struct trio *trio, enum kind kind)
         }
     }
     for (int i = 0; i < 3; i++) {
-        greet(trio->nodes[i], trio->nodes[(i + 1) % 3], 1);
-        greet(trio->nodes[i], trio->nodes[(i + 2) % 3], 1);
+        greet(trio->nodes[i], trio->nodes[(i + 1) % 3], 2);
+        greet(trio->nodes[i], trio->nodes[(i + 2) % 3], 2);
     }
 }
 
@@ -90,13 +89,13 @@ static void trio_close(struct trio *trio)
     }
 }
 
-ParameterizedTestParameters(bus, one_send_reaches_all_once)
+ParameterizedTestParameters(bus, a_message_reaches_only_its_receiver)
 {
     static enum kind kinds[] = {TCP, IPC};
     return cr_make_param_array(enum kind, kinds, 2);
 }
 
-ParameterizedTest(enum kind *kind, bus, one_send_reaches_all_once, .init = make_folder, .fini = remove_folder)
+ParameterizedTest(enum kind *kind, bus, a_message_reaches_only_its_receiver, .init = make_folder, .fini = remove_folder)
 {
     struct trio trio;
     trio_open(&trio, *kind);
@@ -107,70 +106,43 @@ ParameterizedTest(enum kind *kind, bus, one_send_reaches_all_once, .init = make_
         cr_assert_eq(send_bytes(trio.nodes[i], dgraft_node_set_of((dgraft_node_id)(i + 1) % 3 + 1), text, strlen(text)),
                      DGRAFT_OK);
         expect_text(trio.nodes[(i + 1) % 3], text);
-        expect_text(trio.nodes[(i + 2) % 3], text); /* not meant for it: the frame says so, the transport does not */
     }
     for (int i = 0; i < 3; i++) {
         struct dgraft_datagram datagram;
-        cr_assert_not(take_within(trio.nodes[i], QUIET_MS, &datagram), "%d hears a second time, or itself", i);
+        cr_assert_not(take_within(trio.nodes[i], QUIET_MS, &datagram), "%d hears too much", i);
     }
     trio_close(&trio);
 }
 
-Test(bus, two_connections_between_two_peers_are_harmless)
-{
-    struct dgraft_transport *a = open_at("127.0.0.1:0", 0);
-    struct dgraft_transport *b = open_at("127.0.0.1:0", 0);
-    struct dgraft_datagram datagram;
-    add_peer(a, 2, b);
-    greet(a, b, 1);
-    add_peer(b, 1, a);
-    greet(a, b, 2);
-    cr_assert_eq(send_bytes(a, 2, "twice", 5), DGRAFT_OK);
-    expect_text(b, "twice");
-    expect_text(b, "twice");
-    cr_assert_not(take_within(b, QUIET_MS, &datagram));
-    a->ops->close(a);
-    b->ops->close(b);
-}
-
-/* Says `text` once, and counts how often it arrives, waiting `first_ms` for the first copy. The hearer may tell its
- * transport whom it heard. */
-static int hear(struct dgraft_transport *from, struct dgraft_transport *by, const char *text, int first_ms, bool tells)
+/* Says `text` to node 2 once, and counts how often it arrives, waiting `first_ms` for the first copy. */
+static int hear(struct dgraft_transport *from, struct dgraft_transport *by, const char *text, int first_ms)
 {
     struct dgraft_datagram datagram;
     int heard = 0;
     cr_assert_eq(send_bytes(from, 2, text, strlen(text)), DGRAFT_OK);
     while (take_within(by, heard == 0 ? first_ms : QUIET_MS, &datagram)) {
         heard += holds(&datagram, text) ? 1 : 0;
-        if (tells) {
-            by->ops->peer_heard(by, 1, &datagram.source);
-        }
         dgraft_buffer_release(datagram.buffer);
     }
     return heard;
 }
 
-/* 1 should dial 2, but has just been given an empty disk, and knows nobody. */
-Test(bus, a_peer_that_should_dial_and_does_not_is_dialed_until_it_does)
+/* 1 has just been given an empty disk, and knows nobody. */
+Test(bus, a_node_that_knows_no_peer_answers_those_that_have_dialed_it)
 {
     struct dgraft_transport *a = open_at("127.0.0.1:0", 1);
     struct dgraft_transport *b = open_at("127.0.0.1:0", 2);
     struct dgraft_transport_stats stats;
-    int heard = 2;
-    add_peer(b, 1, a);
-    cr_assert_eq(hear(a, b, "nobody?", QUIET_MS, true), 0);
+    cr_assert_eq(hear(a, b, "nobody?", QUIET_MS), 0);
     a->ops->stats(a, &stats);
     cr_assert_eq(stats.send_failures, 1u);
-    clock_advance_ms(NNG_CLOCK, SILENT_MS);
+
+    add_peer(b, 1, a);
     greet(b, a, 1);
-    cr_assert_eq(hear(a, b, "an answer to somebody unknown", HANG_MS, true), 1);
+    cr_assert_eq(hear(a, b, "an answer to somebody unknown", HANG_MS), 1);
     add_peer(a, 2, b);
-    greet(a, b, 2); /* untold, the transport keeps both connections */
-    for (int tries = 0; tries < TRIES && heard > 1; tries++) {
-        heard = hear(a, b, "by its own", HANG_MS, true);
-    }
-    cr_assert_eq(heard, 1);
-    greet(b, a, 1);
+    greet(a, b, 2);
+    cr_assert_eq(hear(a, b, "by its own connection", HANG_MS), 1);
     a->ops->close(a);
     b->ops->close(b);
 }
@@ -357,7 +329,7 @@ static uint64_t read_until_quiet(int non_peer)
 /* The receiver is a plain socket: from 1.6 on nng also drops what it has received, which no sender can count. */
 Test(bus, counts_what_finds_a_full_queue)
 {
-    enum { COUNT = 3000, SIZE = 20000, UNCOUNTED = 17 };
+    enum { COUNT = 3000, SIZE = 20000, UNCOUNTED = 2 * 17 };
     static const uint8_t bytes[SIZE];
     static const uint8_t empty[8];
     struct dgraft_transport *transport = open_at("127.0.0.1:0", 1);
@@ -388,7 +360,7 @@ Test(bus, counts_what_finds_a_full_queue)
 }
 
 /* A node that comes back is heard again before the others would elect without it: they dial it often, however long it
- * was away. nng by itself waits for a second. The test finds the socket by its number, the first of this process. */
+ * was away. nng by itself waits for a second. The test finds a socket by its number, the first of this process. */
 Test(bus, reaches_a_peer_that_was_away_within_an_election_timeout)
 {
     enum { ELECTION_TIMEOUT_MS = 300 };
@@ -425,12 +397,12 @@ Test(bus, a_peer_that_will_move_is_heard_where_it_is_until_it_has_moved)
     moved->ops->local_address(moved, text, sizeof text);
     close_patiently(moved);
     cr_assert_eq(a->ops->peer_add(a, 2, text), DGRAFT_OK);
-    cr_assert_eq(hear(a, b, "you will move", HANG_MS, false), 1);
+    cr_assert_eq(hear(a, b, "you will move", HANG_MS), 1);
     moved = open_at(text, 2);
     greet(a, moved, 1);
     for (int tries = 0; tries < TRIES && heard > 0; tries++) {
         clock_advance_ms(NNG_CLOCK, 500);
-        heard = hear(a, b, "still there?", QUIET_MS, false);
+        heard = hear(a, b, "still there?", QUIET_MS);
     }
     cr_assert_eq(heard, 0);
     moved->ops->close(moved);
@@ -519,10 +491,9 @@ Test(bus, requires_a_certificate_over_tls, .init = make_folder, .fini = remove_f
 Test(bus, has_no_receive_queue_that_connections_wait_for)
 {
     struct dgraft_transport *transport = open_at("127.0.0.1:0", 1);
-    int sending = -1;
+    const bool is_old = strncmp(nng_version(), "1.5.", 4) == 0;
     int receiving = -1;
-    cr_assert_eq(nng_socket_get_int((nng_socket){1}, NNG_OPT_SENDBUF, &sending), 0);
     cr_assert_eq(nng_socket_get_int((nng_socket){1}, NNG_OPT_RECVBUF, &receiving), 0);
-    cr_assert_eq(receiving == 0, sending == 0, "up to nng 1.5 it has neither queue, from 1.6 on both");
+    cr_assert_eq(receiving == 0, is_old, "from 1.6 on nng needs a queue");
     transport->ops->close(transport);
 }

@@ -1,5 +1,6 @@
 /* The bus transport and a peer of which nothing is heard. The peer is a plain socket. */
-#include "held_clock.h"
+#include "bus_rig.h"
+#include "temp_directory.h"
 
 #include <dgraft/transport.h>
 
@@ -27,21 +28,24 @@ int __wrap_nng_dialer_start(nng_dialer dialer, int flags)
     return __real_nng_dialer_start(dialer, flags);
 }
 
+static void open_with_peer_at(const char *text)
+{
+    clock_hold(NNG_CLOCK);
+    transport = open_at("127.0.0.1:0", 1);
+    cr_assert_eq(transport->ops->peer_add(transport, 2, text), DGRAFT_OK);
+    transport->ops->flush(transport);
+}
+
 static void open_ends(void)
 {
-    const struct dgraft_bus_options options = {.self = 1};
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t size = sizeof at;
     char text[40];
-    char why[200] = "";
-    clock_hold(NNG_CLOCK);
     peer = socket(AF_INET, SOCK_STREAM, 0);
     cr_assert_eq(bind(peer, (struct sockaddr *)&at, size), 0);
     cr_assert(listen(peer, 8) == 0 && getsockname(peer, (struct sockaddr *)&at, &size) == 0);
     (void)snprintf(text, sizeof text, "127.0.0.1:%u", ntohs(at.sin_port));
-    cr_assert_eq(dgraft_bus_open(&options, &transport, why, sizeof why), DGRAFT_OK, "%s", why);
-    cr_assert_eq(transport->ops->peer_add(transport, 2, text), DGRAFT_OK);
-    transport->ops->flush(transport);
+    open_with_peer_at(text);
 }
 
 static void close_ends(void)
@@ -75,16 +79,27 @@ static bool dials_within(int wait_ms, bool speaks)
     return dials > before;
 }
 
+static void hear_node_2(void)
+{
+    struct dgraft_datagram datagram;
+    cr_assert(take_any_within(transport, HANG_MS, &datagram));
+    transport->ops->peer_heard(transport, 2, &datagram.source);
+    dgraft_buffer_release(datagram.buffer);
+}
+
+static void send_message(int connection)
+{
+    static const uint8_t bytes[9] = {0, 0, 0, 0, 0, 0, 0, 1, '!'};
+    cr_assert_eq(send(connection, bytes, sizeof bytes, MSG_NOSIGNAL), (ssize_t)sizeof bytes);
+    hear_node_2();
+}
+
 /* Sends a greeting and a message, which node 1 hears. */
 static void speak(int connection)
 {
-    static const uint8_t bytes[17] = {0, 'S', 'P', 0, 0, 0x70, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, '!'};
-    struct pollfd ready = {.fd = transport->ops->descriptor(transport), .events = POLLIN};
-    struct dgraft_datagram datagram;
+    static const uint8_t bytes[8] = {0, 'S', 'P', 0, 0, 0x70, 0, 0};
     cr_assert_eq(send(connection, bytes, sizeof bytes, MSG_NOSIGNAL), (ssize_t)sizeof bytes);
-    cr_assert(poll(&ready, 1, HANG_MS) == 1 && transport->ops->receive(transport, &datagram, 1) == 1);
-    transport->ops->peer_heard(transport, 2, &datagram.source);
-    dgraft_buffer_release(datagram.buffer);
+    send_message(connection);
 }
 
 Test(bus_silence, a_peer_that_stops_answering_is_dialed_again)
@@ -115,4 +130,43 @@ Test(bus_silence, a_peer_that_was_not_asked_may_be_silent)
     speak(only);
     cr_assert_not(dials_within(60000, false));
     (void)close(only);
+}
+
+/* A firewall may have forgotten only one of the two connections. */
+Test(bus_silence, a_peer_that_is_heard_only_on_its_own_connection_is_dialed_again)
+{
+    const int dialed = accept_next();
+    const int own = non_peer_to(transport);
+    speak(dialed);
+    for (int looks = 0; looks < 20; looks++) {
+        cr_assert_not(dials_within(LOOK_MS, true));
+        send_message(dialed);
+    }
+
+    bool has_dialed = false;
+    for (int looks = 0; looks < 10 && !has_dialed; looks++) {
+        has_dialed = dials_within(LOOK_MS, true);
+        send_message(own);
+    }
+    cr_assert(has_dialed);
+    (void)close(own);
+    (void)close(dialed);
+}
+
+Test(bus_silence_ipc, a_paused_peer_is_not_dialed_again)
+{
+    char folder[] = "bus-silence-XXXXXX";
+    char text[80];
+    temp_directory_make(folder);
+    (void)snprintf(text, sizeof text, "ipc:///proc/self/cwd/%s/2", folder);
+    struct dgraft_transport *paused = open_at(text, 2);
+    open_with_peer_at(text);
+    greet(transport, paused, 1);
+    cr_assert_eq(send_bytes(paused, 1, "!", 1), DGRAFT_OK);
+    hear_node_2();
+
+    cr_assert_not(dials_within(60000, true));
+    close_patiently(transport);
+    close_patiently(paused);
+    temp_directory_remove(folder);
 }

@@ -1,5 +1,4 @@
-/* The survey transport beyond the contract of all: which route a message takes. Who is connected overhears what goes
- * over the bus, and every question; an answer that goes the route of its question is heard by nobody else. */
+/* Which route a message of the survey transport takes. Only an answer by survey comes from a respondent's port. */
 #include "harness.h"
 #include "held_clock.h"
 
@@ -70,11 +69,26 @@ static bool hears_among_others(struct dgraft_transport *end, int wait_ms, const 
     return heard;
 }
 
-static void discard_next(struct dgraft_transport *end)
+/* Expects a question as a survey and over the bus, in any order. Returns its token. */
+static uint64_t hear_question(struct dgraft_transport *end, const char *text)
+{
+    uint64_t tokens[2];
+    cr_assert(hears(end, text, &tokens[0]) && hears(end, text, &tokens[1]));
+    cr_assert((tokens[0] == 0) != (tokens[1] == 0), "one copy is a survey");
+    return tokens[0] + tokens[1];
+}
+
+/* Expects an answer of node 2 at node 1. Returns whether it came by survey. */
+static bool is_answered_by_survey(const char *text)
 {
     struct dgraft_datagram datagram;
-    cr_assert(take(end, HANG_MS, &datagram));
+    char source[80];
+    char bus[80];
+    cr_assert(take(ends[0], HANG_MS, &datagram) && holds(&datagram, text));
+    dgraft_address_text(&datagram.source, source, sizeof source);
     dgraft_buffer_release(datagram.buffer);
+    ends[1]->ops->local_address(ends[1], bus, sizeof bus);
+    return atoi(strrchr(source, ':') + 1) == atoi(strrchr(bus, ':') + 1) + 1000;
 }
 
 static void say(struct dgraft_transport *end, dgraft_node_set to, enum dgraft_send_class class_, uint64_t token,
@@ -86,9 +100,9 @@ static void say(struct dgraft_transport *end, dgraft_node_set to, enum dgraft_se
     cr_assert_eq(end->ops->send(end, &outgoing), DGRAFT_OK);
 }
 
-/* Sends numbered messages until a set of ends has heard the newest: questions as surveys, others over the bus.
- * Connections keep the order, so no earlier message is in flight on that route afterwards. Returns the last token. */
-static uint64_t greet(struct dgraft_transport *from, dgraft_node_set to, enum dgraft_send_class class_)
+/* Sends numbered questions until a set of ends has heard the newest on both routes. Connections keep the order, so no
+ * earlier message is in flight afterwards. Returns the last token. */
+static uint64_t greet(struct dgraft_transport *from, dgraft_node_set to)
 {
     static unsigned greetings;
     dgraft_node_set heard = 0;
@@ -96,11 +110,13 @@ static uint64_t greet(struct dgraft_transport *from, dgraft_node_set to, enum dg
     for (int tries = 0; tries < TRIES && heard != to; tries++) {
         char text[24];
         (void)snprintf(text, sizeof text, "hello %u", ++greetings);
-        say(from, to, class_, 0, text);
+        say(from, to, DGRAFT_SEND_QUESTION, 0, text);
         heard = 0;
         for (dgraft_node_id id = 1; id <= ENDS; id++) {
+            uint64_t other = 0;
             if (dgraft_node_set_has(to, id) && hears_among_others(ends[id - 1], TRY_MS + tries, text, &token) &&
-                (token != 0) == (class_ == DGRAFT_SEND_QUESTION)) {
+                hears_among_others(ends[id - 1], TRY_MS + tries, text, &other)) {
+                token += other;
                 heard |= dgraft_node_set_of(id);
             }
         }
@@ -127,8 +143,7 @@ static void open_ends(void)
     }
     for (int i = 0; i < ENDS; i++) {
         const dgraft_node_set others = 7 & ~dgraft_node_set_of((dgraft_node_id)(i + 1));
-        (void)greet(ends[i], others, DGRAFT_SEND_QUESTION); /* the first ones go over the bus */
-        (void)greet(ends[i], others, DGRAFT_SEND_ONE_WAY);
+        (void)greet(ends[i], others);
     }
 }
 
@@ -141,63 +156,46 @@ static void close_ends(void)
 
 TestSuite(survey, .init = open_ends, .fini = close_ends);
 
+static uint64_t ask_node_2(const char *text)
+{
+    say(ends[0], 2, DGRAFT_SEND_QUESTION, 0, text);
+    return hear_question(ends[1], text);
+}
+
 Test(survey, an_answer_goes_the_route_of_its_question_also_after_a_while)
 {
-    uint64_t token = 0;
-    uint64_t other = 0;
+    const uint64_t token = ask_node_2("vote?");
     uint64_t none = 0;
-    say(ends[0], 6, DGRAFT_SEND_QUESTION, 0, "vote?");
-    cr_assert(hears(ends[1], "vote?", &token) && token != 0);
-    cr_assert(hears(ends[2], "vote?", &other) && other != 0);
     clock_advance_ms(NNG_CLOCK, 10); /* as long as a disk takes */
     say(ends[1], 1, DGRAFT_SEND_ANSWER, token, "yes");
-    say(ends[2], 1, DGRAFT_SEND_ANSWER, other, "yes");
-    cr_assert(hears(ends[0], "yes", &none) && none == 0);
-    cr_assert(hears(ends[0], "yes", &none) && none == 0);
-    cr_assert_not(hears_within(ends[1], QUIET_MS, "yes", &none), "nobody else hears it");
-    cr_assert_not(hears_within(ends[2], QUIET_MS, "yes", &none));
+    cr_assert(is_answered_by_survey("yes"));
+    cr_assert_not(hears_within(ends[0], QUIET_MS, "yes", &none));
+    cr_assert_not(hears_among_others(ends[2], QUIET_MS, "yes", &none), "nobody else hears it");
 }
 
 Test(survey, an_answer_that_is_late_or_given_before_or_has_lost_its_token_goes_over_the_bus)
 {
-    uint64_t token = 0;
-    uint64_t none = 0;
-    say(ends[0], 2, DGRAFT_SEND_QUESTION, 0, "vote?");
-    cr_assert(hears(ends[1], "vote?", &token) && hears(ends[2], "vote?", &none));
+    uint64_t token = ask_node_2("vote?");
     clock_advance_ms(NNG_CLOCK, LATE_MS);
     say(ends[1], 1, DGRAFT_SEND_ANSWER, token, "late");
-    cr_assert(hears(ends[0], "late", &none) && hears(ends[2], "late", &none));
-    say(ends[0], 2, DGRAFT_SEND_QUESTION, 0, "vote?");
-    cr_assert(hears(ends[1], "vote?", &token) && hears(ends[2], "vote?", &none));
-    say(ends[1], 1, DGRAFT_SEND_ANSWER, token, "first");
-    say(ends[1], 1, DGRAFT_SEND_ANSWER, token, "second");
-    cr_assert(hears(ends[2], "second", &none));
-    discard_next(ends[0]); /* both answers, in any order */
-    discard_next(ends[0]);
-    say(ends[1], 1, DGRAFT_SEND_ANSWER, token + 1000, "never asked");
-    cr_assert(hears(ends[0], "never asked", &none) && hears(ends[2], "never asked", &none));
-}
+    cr_assert_not(is_answered_by_survey("late"));
 
-Test(survey, a_question_also_goes_over_the_bus_while_surveys_stay_unanswered)
-{
-    uint64_t tokens[2];
-    say(ends[0], 2, DGRAFT_SEND_QUESTION, 0, "first");
-    cr_assert(hears(ends[1], "first", &tokens[0]));
-    clock_advance_ms(NNG_CLOCK, 3000);
-    say(ends[0], 2, DGRAFT_SEND_QUESTION, 0, "second");
-    cr_assert(hears(ends[1], "second", &tokens[0]) && hears(ends[1], "second", &tokens[1]));
-    cr_assert((tokens[0] == 0) != (tokens[1] == 0), "one copy is a survey");
+    token = ask_node_2("vote?");
+    say(ends[1], 1, DGRAFT_SEND_ANSWER, token, "first");
+    cr_assert(is_answered_by_survey("first"));
+    say(ends[1], 1, DGRAFT_SEND_ANSWER, token, "second");
+    cr_assert_not(is_answered_by_survey("second"));
+    say(ends[1], 1, DGRAFT_SEND_ANSWER, token + 1000, "never asked");
+    cr_assert_not(is_answered_by_survey("never asked"));
 }
 
 Test(survey, a_question_ends_the_one_before)
 {
-    uint64_t tokens[2];
+    const uint64_t first = ask_node_2("pre-vote?");
+    const uint64_t second = ask_node_2("vote?");
     uint64_t none = 0;
-    say(ends[0], 2, DGRAFT_SEND_QUESTION, 0, "pre-vote?");
-    say(ends[0], 2, DGRAFT_SEND_QUESTION, 0, "vote?");
-    cr_assert(hears(ends[1], "pre-vote?", &tokens[0]) && hears(ends[1], "vote?", &tokens[1]));
-    say(ends[1], 1, DGRAFT_SEND_ANSWER, tokens[0], "to the first");
-    say(ends[1], 1, DGRAFT_SEND_ANSWER, tokens[1], "to the second");
+    say(ends[1], 1, DGRAFT_SEND_ANSWER, first, "to the first");
+    say(ends[1], 1, DGRAFT_SEND_ANSWER, second, "to the second");
     cr_assert(hears(ends[0], "to the second", &none));
     cr_assert_not(hears_within(ends[0], QUIET_MS, "to the first", &none));
 }
@@ -206,12 +204,10 @@ Test(survey, a_question_ends_the_one_before)
  * could end this one. */
 Test(survey, a_question_stays_open_until_the_next)
 {
-    uint64_t token = 0;
-    say(ends[0], 2, DGRAFT_SEND_QUESTION, 0, "vote?");
-    cr_assert(hears(ends[1], "vote?", &token));
+    uint64_t token = ask_node_2("vote?");
     cr_assert_not(hears_within(ends[0], 1200, "yes", &token)); /* longer than nng's default */
     say(ends[1], 1, DGRAFT_SEND_ANSWER, token, "yes");
-    cr_assert(hears(ends[0], "yes", &token));
+    cr_assert(is_answered_by_survey("yes"));
 }
 
 /* What a non-peer asks or answers is a datagram like any other: it is for who decodes it to refuse. */
@@ -236,7 +232,7 @@ Test(survey, non_peers_may_ask_and_answer_and_disturb_nobody)
         dgraft_buffer_release(datagram.buffer);
     }
     say(ends[1], 1, DGRAFT_SEND_QUESTION, 0, "vote?");
-    cr_assert(hears(ends[0], "vote?", &token) && token != 0);
+    token = hear_question(ends[0], "vote?");
     say(ends[0], 2, DGRAFT_SEND_ANSWER, token, "yes");
     cr_assert(hears(ends[1], "yes", &token));
     (void)nng_close(non_peer);
@@ -269,8 +265,9 @@ Test(survey, a_surveyor_that_leaves_with_open_questions_does_no_harm)
         (void)hears_among_others(ends[0], QUIET_MS, "nothing", &tokens[0]); /* the other questions */
     }
     say(ends[1], 1, DGRAFT_SEND_QUESTION, 0, "vote?");
-    cr_assert(hears_among_others(ends[0], HANG_MS, "vote?", &tokens[0]) && tokens[0] != 0);
-    say(ends[0], 2, DGRAFT_SEND_ANSWER, tokens[0], "yes");
+    cr_assert(hears_among_others(ends[0], HANG_MS, "vote?", &tokens[0]));
+    cr_assert(hears_among_others(ends[0], HANG_MS, "vote?", &tokens[1]) && tokens[0] + tokens[1] != 0);
+    say(ends[0], 2, DGRAFT_SEND_ANSWER, tokens[0] + tokens[1], "yes");
     cr_assert(hears(ends[1], "yes", &tokens[1]));
 }
 
@@ -285,7 +282,7 @@ Test(survey, a_client_that_does_not_listen_gets_answers)
     cr_assert_eq(dgraft_survey_open(&options, &client, why, sizeof why), DGRAFT_OK, "%s", why);
     cr_assert_eq(client->ops->peer_add(client, 1, text), DGRAFT_OK);
     cr_assert_eq(client->ops->peer_add(client, 1, text), DGRAFT_OK, "the same again changes nothing");
-    const uint64_t token = greet(client, 1, DGRAFT_SEND_QUESTION);
+    const uint64_t token = greet(client, 1);
     say(ends[0], 1, DGRAFT_SEND_ANSWER, token, "yes");
     cr_assert(hears(client, "yes", &none));
     client->ops->close(client);
