@@ -78,6 +78,10 @@ dgraft_add_script(wireshark/cluster system 20 ${if_permitted} --net -- tests/sys
     NEEDS raftd raftctl)
 dgraft_add_script(transports/bus system 20 tools/quickstart --build ${build} --carrier bus --sealed NEEDS raftd raftctl)
 dgraft_add_script(transports/survey system 20 tools/quickstart --build ${build} --carrier survey NEEDS raftd raftctl)
+if(DGRAFT_BUS)
+    dgraft_add_script(transports/newest_nng system 120 tests/system/network/newest_nng ${build}
+        NEEDS raftd test_wire test_wire_names replica_over_nng history_bus history_survey PROPERTIES PROCESSORS 2)
+endif()
 
 # dgraft_add_extra(KIND[/NAME] WORD... [NEEDS ...]): these keep a machine busy, so they run one at a time.
 function(dgraft_add_extra name)
