@@ -9,6 +9,9 @@
 /* A bus gives up on a connection after 2.5 s of silence. */
 #define BEACON_NS NS_PER_S
 
+/* One takes the connections that this node has accepted, and the other those that it has dialed. */
+#define BEACONS_AT_ONCE 2u
+
 /* No timer is needed: a peer awaits the beacon only while it sends something, and each message causes a turn. */
 void dgraft_sender_send_beacon(struct sender *sender)
 {
@@ -21,5 +24,7 @@ void dgraft_sender_send_beacon(struct sender *sender)
 
     const struct dgraft_message beacon = {.type = DGRAFT_MESSAGE_APPEND_ACK, .from = base->identity.node};
     sender->beacon_at_ns = base->now_ns + BEACON_NS;
-    dgraft_sender_send_message(sender, &beacon, dgraft_node_set_of(base->identity.node), 0);
+    for (unsigned i = 0; i < BEACONS_AT_ONCE; i++) {
+        dgraft_sender_send_message(sender, &beacon, dgraft_node_set_of(base->identity.node), 0);
+    }
 }

@@ -213,8 +213,8 @@ struct dgraft_replica_options {
 };
 
 /* The transports of the library nng, over TCP. The bus listens 1,000 above a member's port, which stays that of its
- * clients. The survey is a bus that asks for votes on another port, 2,000 above. Only the static library has them, and
- * only a program that names one loads nng. */
+ * clients. The survey is a bus that also asks for votes on another port, 2,000 above. Only the static library has them,
+ * and only a program that names one loads nng. */
 extern const struct dgraft_replica_carrier dgraft_over_bus;
 extern const struct dgraft_replica_carrier dgraft_over_survey;
 

@@ -146,6 +146,15 @@ static void check_traffic(void)
     CHECK(bytes < COMMANDS * COMMAND_BYTES * 3 / 2, "member 3 has received %llu bytes", (unsigned long long)bytes);
 }
 
+/* Each of the two others sends a beacon over both of its connections to member 3. None may look like a replay. */
+static void check_beacons(void)
+{
+    const struct dgraft_driver_status before = status_of(3);
+    AWAIT(status_of(3).frames_overheard >= before.frames_overheard + 4);
+    CHECK(status_of(3).refused[DGRAFT_REFUSAL_REPEATED] == before.refused[DGRAFT_REFUSAL_REPEATED],
+          "member 3 has dropped a beacon");
+}
+
 static void call_by_tcp(void)
 {
     char address[OWN_ADDRESS_BYTES];
@@ -229,6 +238,7 @@ int main(int argument_count, char **arguments)
     }
 
     check_traffic();
+    check_beacons();
     call_by_tcp();
     refuse_a_member_on_udp();
     add_and_remove();

@@ -23,6 +23,7 @@ if(DGRAFT_BUS)
     target_compile_definitions(test_wire PRIVATE DGRAFT_TEST_BUS)
     target_link_libraries(test_wire PRIVATE nng::nng)
     target_link_options(test_wire PRIVATE -Wl,--wrap=nng_dialer_start) # test_bus_silence.c counts the calls
+    target_link_options(test_wire PRIVATE -Wl,--wrap=nng_bus0_open) # test_bus_links.c lets it fail
     target_link_options(test_wire PRIVATE -Wl,--wrap=pthread_create) # test_nng_start.c lets it fail
     set_tests_properties(unit/transports unit/transports_closing unit/bus unit/bus_inbox unit/bus_links unit/bus_names
         unit/bus_silence unit/nng_start unit/survey PROPERTIES ENVIRONMENT "${DGRAFT_NNG_LEAKS}")

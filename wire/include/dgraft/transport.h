@@ -258,7 +258,7 @@ struct dgraft_bus_options {
     /* The address to listen on: "HOST:PORT" or "[IPv6]:PORT" for tcp, port 0: any; "tls+tcp://HOST:PORT";
      * "ws://HOST:PORT"; "ipc:///PATH"; or "inproc://NAME" within a process. NULL: do not listen. */
     const char *listen;
-    /* This node's id; 0: unknown. A datagram to this id is sent over all connections (see dgraft_bus_open). */
+    /* This node's id; 0: unknown. A datagram to this id alone is a beacon (see dgraft_bus_open). */
     dgraft_node_id self;
     /* Size of the largest datagram to send, at most 2 MiB; 0: 2 MiB. Received datagrams may always have 2 MiB. */
     size_t datagram_bytes_max;
@@ -273,8 +273,8 @@ struct dgraft_bus_options {
 
 /* Opens a transport on BUS sockets of nng (nanomsg-next-generation). Peers' addresses have the form of options->listen.
  * It dials each peer, and sends that peer's datagrams over that connection. If a receiver cannot be dialed, all nodes
- * that have dialed this one hear the datagram. If you call `peer_heard`, also send a datagram to options->self once a
- * second, as the driver does: it shows the peers that their connections work.
+ * that have dialed this one hear the datagram. If you call `peer_heard`, also send two datagrams to options->self once
+ * a second, as the driver does. One takes the accepted connections and one the dialed ones, to show that they work.
  *
  * Returns OK, CONFIG, ADDRESS, ADDRESS_IN_USE or NETWORK; NO_MEMORY, also if nng cannot start its threads; UNSUPPORTED
  * if the bus was left out of the build, or the process was forked after a use of nng. After an error `why` has one

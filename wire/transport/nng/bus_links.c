@@ -45,18 +45,24 @@ void dgraft_bus_links_close(struct bus_links *links)
     free(links->drops);
 }
 
-enum dgraft_status dgraft_bus_links_dial(struct bus_links *links, dgraft_node_id id, const char *url)
+/* Opens the socket for a peer, unless it has one. Returns 0 or an nng error. */
+static int ensure_socket(struct bus_links *links, dgraft_node_id id)
 {
     struct bus_link *link = &links->of[id - 1];
-    if (link->socket == NULL) {
-        const int error = dgraft_bus_socket_open(&links->inbox, links->drops, id, &link->socket);
-        if (error != 0) {
-            return dgraft_nng_status(error);
-        }
-    }
+    return link->socket != NULL ? 0 : dgraft_bus_socket_open(&links->inbox, links->drops, id, &link->socket);
+}
 
-    dgraft_nng_peer_set(&link->peer, url, &link->socket->connections);
+enum dgraft_status dgraft_bus_links_dial(struct bus_links *links, dgraft_node_id id, const char *url)
+{
+    static const struct dgraft_nng_connections no_connections;
+    struct bus_link *link = &links->of[id - 1];
+    dgraft_nng_peer_set(&link->peer, url, link->socket != NULL ? &link->socket->connections : &no_connections);
     link->is_at_earlier_address = true;
+
+    const int error = ensure_socket(links, id);
+    if (error != 0) {
+        return dgraft_nng_status(error); /* the next look tries again */
+    }
     return dgraft_nng_peer_dial(&link->peer, link->socket->handle, &links->tls);
 }
 
@@ -93,7 +99,7 @@ struct bus_look dgraft_bus_links_look(struct bus_links *links)
     for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
         struct bus_link *link = &links->of[id - 1];
         count_silence(links, id);
-        if (!link->peer.known) {
+        if (!link->peer.known || ensure_socket(links, id) != 0) {
             continue;
         }
 
@@ -199,13 +205,26 @@ static bool needs_listener(struct bus_links *links, dgraft_node_id id)
     return has_dialed_us(links, link);
 }
 
-struct bus_route dgraft_bus_links_route(struct bus_links *links, dgraft_node_set to)
+/* The two beacons of a pair take different connections. One beacon cannot take both: a sealed transport would drop its
+ * second copy as a replay, and so hear the sender on only one of them. */
+static struct bus_route route_beacon(struct bus_links *links)
 {
-    if (links->self != 0 && dgraft_node_set_has(to, links->self)) {
-        links->asked |= links->added;
-        return (struct bus_route){.dialed = links->added, .by_listener = true};
+    if (links->beacons++ % 2 == 0) {
+        return (struct bus_route){.by_listener = true};
     }
 
+    links->asked |= links->added;
+    return (struct bus_route){.dialed = links->added};
+}
+
+struct bus_route dgraft_bus_links_route(struct bus_links *links, dgraft_node_set to)
+{
+    const dgraft_node_set self = links->self != 0 ? dgraft_node_set_of(links->self) : 0;
+    if (to == self) {
+        return route_beacon(links);
+    }
+
+    to &= ~self;
     struct bus_route route = {.dialed = to & links->added};
     links->asked |= to;
     for (dgraft_node_set left = to; left != 0 && !route.by_listener; left &= left - 1) {

@@ -10,7 +10,7 @@
  * the receiver's address is unknown, as on a node with an empty log, or dialing it fails, as behind address translation.
  *
  * Hearing a peer on the connection that it has dialed says nothing about the other one, which a firewall may have
- * forgotten, or which may lead to another node by now. So each node sends a beacon over all connections once a second
+ * forgotten, or which may lead to another node by now. So each node sends a beacon over each connection once a second
  * (sender_beacon.c). A dialed connection on which the peer stays silent is replaced. Nodes before 0.9.0 have a single
  * socket, and send everything over all connections. */
 #ifndef DGRAFT_BUS_LINKS_H
@@ -50,6 +50,7 @@ struct bus_links {
     struct bus_link of[DGRAFT_NODE_ID_MAX];  /* id is at [id - 1] */
     struct bus_source accepted[BUS_SOURCES]; /* the newest connections of the listening socket, in a ring */
     uint32_t accepted_next;
+    uint32_t beacons; /* sent so far */
     struct bus_inbox inbox;
     struct bus_drops *drops; /* apart, because reading the statistics changes it */
 };
@@ -87,7 +88,8 @@ const struct dgraft_address *dgraft_bus_links_source(struct bus_links *links, co
 /* Notes that a message from `source` came from this peer. */
 void dgraft_bus_links_heard(struct bus_links *links, dgraft_node_id id, const struct dgraft_address *source);
 
-/* Choose the sockets for a message to peers, and for an answer to a source. A set with this node in it is a beacon. */
+/* Choose the sockets for a message to peers, and for an answer to a source. A message to this node alone is a
+ * beacon. */
 struct bus_route dgraft_bus_links_route(struct bus_links *links, dgraft_node_set to);
 struct bus_route dgraft_bus_links_route_back(struct bus_links *links, const struct dgraft_address *source);
 

@@ -44,7 +44,7 @@ const char *dgraft_nng_warning(void)
         return NULL;
     }
     return "this nng is older than 1.6: after a pause or a lost connection, it may leak descriptors or stop "
-           "reconnecting until the process restarts. Use nng 1.11, as install.md describes";
+           "reconnecting until the process restarts. Use nng 1.6 or later, as install.md describes";
 }
 
 static bool is_nng_thread(int tasks, const char *task)

@@ -34,7 +34,8 @@ static bool split(const char *text, char host[HOST_BYTES_MAX + 1], const char **
     const char *end = colon;
     if (strncmp(text, "ipc://", 6) == 0) {
         snprintf(why, why_bytes,
-                 "%.80s is not HOST:PORT: only members of raftd and node.h can use ipc://, over bus or survey", text);
+                 "%.80s is not HOST:PORT: ipc:// is only for members of node.h or raftd whose carrier is bus or survey",
+                 text);
         return false;
     }
     if (strstr(text, "://") != NULL) {

@@ -3,6 +3,7 @@
 
 #include <criterion/criterion.h>
 #include <netinet/in.h>
+#include <nng/nng.h>
 #include <string.h>
 #include <sys/socket.h>
 
@@ -12,6 +13,16 @@
 enum { ONE = 1, TWO = 2, THREE = 4 }; /* as sets */
 
 static struct dgraft_transport *nodes[4]; /* by id; NULL: closed */
+
+static bool sockets_fail;
+
+int __real_nng_bus0_open(nng_socket *socket);
+int __wrap_nng_bus0_open(nng_socket *socket);
+
+int __wrap_nng_bus0_open(nng_socket *socket)
+{
+    return sockets_fail ? NNG_ENOMEM : __real_nng_bus0_open(socket);
+}
 
 static void open_nodes(void)
 {
@@ -37,12 +48,12 @@ static void say(dgraft_node_id from, dgraft_node_set to, const char *text)
     cr_assert_eq(send_bytes(nodes[from], to, text, strlen(text)), DGRAFT_OK);
 }
 
-/* Sends a text that node 1 must hear so many times, and tells its transport who sent it. Returns the last source. */
-static struct dgraft_address tell_1(dgraft_node_id from, dgraft_node_set to, int copies)
+/* Sends texts that node 1 must hear, and tells its transport who sent them. Returns the last source. */
+static struct dgraft_address tell_1(dgraft_node_id from, dgraft_node_set to, int texts)
 {
     struct dgraft_datagram datagram = {0};
-    say(from, to, "it is me");
-    for (int i = 0; i < copies; i++) {
+    for (int i = 0; i < texts; i++) {
+        say(from, to, "it is me");
         cr_assert(take_within(nodes[1], HANG_MS, &datagram) && holds(&datagram, "it is me"));
         nodes[1]->ops->peer_heard(nodes[1], from, &datagram.source);
         dgraft_buffer_release(datagram.buffer);
@@ -121,6 +132,35 @@ Test(bus_links, each_copy_of_a_message_is_counted)
     cr_assert_eq(after.sent_bytes - before.sent_bytes, 3 * strlen("for you"));
 }
 
+Test(bus_links, two_beacons_take_different_connections)
+{
+    link_with_1(2);
+    const struct dgraft_address first = tell_1(2, TWO, 1);
+    const struct dgraft_address second = tell_1(2, TWO, 1);
+    cr_assert_not(dgraft_address_equal(&first, &second));
+    expect_quiet(1);
+}
+
+Test(bus_links, a_set_with_the_sender_in_it_reaches_the_others_once)
+{
+    link_with_1(2);
+    link_with_1(3);
+    expect_route(ONE | TWO, TWO);
+}
+
+Test(bus_links, a_peer_is_dialed_later_if_there_is_no_memory_for_its_socket)
+{
+    char address[80];
+    nodes[1]->ops->local_address(nodes[1], address, sizeof address);
+    sockets_fail = true;
+    cr_assert_eq(nodes[2]->ops->peer_add(nodes[2], 1, address), DGRAFT_OK);
+    sockets_fail = false;
+
+    clock_advance_ms(NNG_CLOCK, LOOK_MS);
+    nodes[2]->ops->flush(nodes[2]);
+    greet(nodes[2], nodes[1], 1);
+}
+
 Test(bus_links, a_message_to_an_address_reaches_only_that_peer)
 {
     struct dgraft_address addresses[2];
@@ -178,8 +218,9 @@ Test(bus_links, a_peer_whose_address_leads_to_another_node_is_reached_over_its_o
 {
     char address[80];
     nodes[2]->ops->local_address(nodes[2], address, sizeof address);
-    hide_3_behind(address);
+    cr_assert_eq(nodes[1]->ops->peer_add(nodes[1], 3, address), DGRAFT_OK);
     greet(nodes[1], nodes[2], 1);
+    hide_3_behind(address);
     expect_route(THREE, TWO);
 
     for (int looks = 0; looks < 6; looks++) {

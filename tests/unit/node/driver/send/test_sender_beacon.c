@@ -54,8 +54,8 @@ Test(beacon, is_sent_once_a_second_by_idle_nodes_and_only_overheard)
     run_for_ten_seconds();
     for (dgraft_node_id id = 1; id <= 3; id++) {
         const struct dgraft_driver_status status = rig_status(&cluster, id);
-        cr_assert_eq(beacons[id], 10, "node %u has sent %u", id, beacons[id]);
-        cr_assert_eq(status.frames_overheard, 20);
+        cr_assert_eq(beacons[id], 20, "node %u has sent %u", id, beacons[id]);
+        cr_assert_eq(status.frames_overheard, 40);
         for (unsigned reason = 0; reason < DGRAFT_REFUSAL_TOTAL; reason++) {
             cr_assert_eq(status.refused[reason], 0, "%s", dgraft_refusal_name((enum dgraft_refusal)reason));
         }
