@@ -2,11 +2,15 @@
  * SEND that names them. */
 #include "parts.h"
 
+/* Emits one WRITE for all that the step has changed: term, vote and entries (rule C5). */
 static void write_emit(struct step *step)
 {
     struct dgraft_core *core = step->core;
     const bool state = core->term != core->written_term || core->vote != core->written_vote;
-    if ((!state && !step->write_entries) || core->poisoned) {
+    if (!state && !step->write_entries) {
+        return;
+    }
+    if (core->poisoned) {
         return; /* a poisoned node neither saves nor sends its state */
     }
 
@@ -29,6 +33,7 @@ static void write_emit(struct step *step)
     dgraft_core_writes_push(core, seq);
 }
 
+/* A deposed leader cannot know whether its successor keeps its uncommitted entries. */
 static void unknown_emit(struct step *step)
 {
     if (step->unknown_first == 0) {
@@ -49,7 +54,7 @@ static void replies_emit(struct step *step)
 {
     struct dgraft_core *core = step->core;
     if (core->poisoned || !dgraft_core_state_durable(core)) {
-        return;
+        return; /* a reply must stay true after a crash [§3.8] */
     }
     if (core->grant_due) {
         core->grant_due = false;
@@ -58,7 +63,7 @@ static void replies_emit(struct step *step)
         send->message.u.vote_reply = (struct dgraft_vote_reply){.term = core->term};
     }
     if (core->role != DGRAFT_ROLE_FOLLOWER || core->leader == 0) {
-        return;
+        return; /* the other replies go to a leader */
     }
     if (core->refuse_due) {
         core->refuse_due = false;
@@ -67,6 +72,7 @@ static void replies_emit(struct step *step)
         send->message.u.append_refuse = core->refusal;
     }
 
+    /* The leader counts these entries for a commit, so they must be on disk, and known to equal its own [§3.5]. */
     const dgraft_index match = dgraft_core_min(core->durable, core->verified);
     if (core->ack_due || match > core->acked) {
         core->ack_due = false;

@@ -13,15 +13,18 @@
  * campaign. */
 #define TERM_LEAP_MAX (UINT64_C(1) << 40)
 
-/* A node that has never voted is in term 0. It can only send pre-vote requests and reply to them. */
+/* Returns whether a sound node could have sent a message with this term. */
 static bool term_valid(const struct dgraft_core *core, const struct dgraft_message *message)
 {
+    /* A node that has never voted is in term 0. It can only send pre-vote requests and reply to them. */
     if (message->term == 0) {
         return message->type == DGRAFT_MESSAGE_PRE_VOTE_REQUEST || message->type == DGRAFT_MESSAGE_PRE_VOTE_GRANT ||
                message->type == DGRAFT_MESSAGE_PRE_VOTE_REFUSE;
     }
-    return message->term <= DGRAFT_CORE_TERM_MAX &&
-           (message->term <= core->term || message->term - core->term <= TERM_LEAP_MAX);
+    if (message->term > DGRAFT_CORE_TERM_MAX) {
+        return false;
+    }
+    return message->term <= core->term || message->term - core->term <= TERM_LEAP_MAX;
 }
 
 /* Handles the messages that count only if they come from a member. */
@@ -42,11 +45,15 @@ static void receive_from_member(struct step *step, struct peer *peer, const stru
 /* Returns whether the chunk counts. */
 static bool receive_chunk(struct step *step, bool from_member, const struct dgraft_message *message)
 {
-    if (message->u.snapshot_chunk.given == 0) {
+    const bool from_donor = message->u.snapshot_chunk.given != 0;
+    if (!from_donor) {
         dgraft_core_recv_snapshot_chunk(step, message);
         return true;
     }
-    if ((!from_member && step->core->membership.voters != 0) || !dgraft_core_chunk_valid(message)) {
+
+    /* A donor must be a member. If the entries that name the members are damaged here, any node may be one. */
+    const bool knows_members = step->core->membership.voters != 0;
+    if ((knows_members && !from_member) || !dgraft_core_chunk_valid(message)) {
         return false;
     }
     dgraft_core_recv_donor_chunk(step, message);
@@ -56,7 +63,7 @@ static bool receive_chunk(struct step *step, bool from_member, const struct dgra
 /* Returns whether the message counts. `peer` is NULL if its sender is not known as a member. */
 static bool receive_snapshot_ack(struct step *step, struct peer *peer, const struct dgraft_message *message)
 {
-    if (message->u.snapshot_ack.round == 0) {
+    if (message->u.snapshot_ack.round == 0) { /* a leader's rounds begin at 1, so it answers a donor */
         dgraft_core_snapshot_go_on(step, message);
         return true;
     }
@@ -66,21 +73,35 @@ static bool receive_snapshot_ack(struct step *step, struct peer *peer, const str
     return peer != NULL;
 }
 
+/* `peer` is NULL if the sender's id is not a member's. `from_member` says that its disk is the member's, too. */
+static bool fetch_answer_counts(const struct dgraft_core *core, const struct peer *peer, bool from_member,
+                                const struct dgraft_message *message)
+{
+    if (message->u.fetch_answer.verdict == DGRAFT_FETCH_HAVE) {
+        return true; /* entries are valid whichever node sends them (Log Matching [§3.5]) */
+    }
+
+    /* Any other reply says what a disk lacks, which matters only if that is a member's. The entries that name the
+     * members may be damaged here: then the leader is one in any case, and if none is known, any node may be. */
+    const bool from_unlisted_leader = peer == NULL && message->from == core->leader;
+    return from_member || from_unlisted_leader || core->membership.voters == 0;
+}
+
 void dgraft_core_receive(struct step *step)
 {
     struct dgraft_core *core = step->core;
     const struct dgraft_message *message = &step->event->u.receive;
     struct peer *peer = dgraft_core_peer(core, message->from);
-    if (core->poisoned || !dgraft_node_id_valid(message->from) || message->from == core->config.self ||
-        !term_valid(core, message)) {
-        core->ignored++;
+    const bool from_other_node = dgraft_node_id_valid(message->from) && message->from != core->config.self;
+    if (core->poisoned || !from_other_node || !term_valid(core, message)) {
+        core->ignored++; /* a halted node takes no part, and no sound node sends the other two */
         return;
     }
 
     const bool counts = peer != NULL && !dgraft_core_disk_foreign(step, peer, message);
     if (counts) {
         peer->heard_at_ns = core->now_ns;
-        peer->forgot = false;
+        peer->forgot = false; /* the known disk lives, so no other may replace it (change.c) */
     }
 
     switch (message->type) {
@@ -99,10 +120,7 @@ void dgraft_core_receive(struct step *step)
         }
         break;
     case DGRAFT_MESSAGE_FETCH_ANSWER:
-        /* Entries are valid whichever node sends them (Log Matching). A reply without entries counts only from a
-         * member's disk, or from the leader, which is a member even if the entry that says so is damaged here. */
-        if (counts || core->membership.voters == 0 || (peer == NULL && message->from == core->leader) ||
-            message->u.fetch_answer.verdict == DGRAFT_FETCH_HAVE) {
+        if (fetch_answer_counts(core, peer, counts, message)) {
             dgraft_core_recv_fetch_answer(step, message);
             return;
         }

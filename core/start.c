@@ -25,17 +25,45 @@ static bool members_valid(const struct dgraft_core *core, const struct dgraft_ev
            (dgraft_core_membership_valid(core, &start->before) && start->before.index < start->membership.index);
 }
 
+static bool vote_valid(const struct dgraft_event_start *start)
+{
+    if (start->vote == 0) {
+        return true;
+    }
+    return dgraft_node_id_valid(start->vote) && start->term != 0; /* term 0 has no election */
+}
+
+/* Only applied entries are in a snapshot, and only those in it are compacted. */
+static bool indexes_valid(const struct dgraft_event_start *start)
+{
+    const dgraft_index snapshot = start->snapshot.position.index;
+    if (start->compacted.index > snapshot || snapshot > start->applied) {
+        return false;
+    }
+    if (start->floor.index > start->last.index) {
+        return false; /* entries that were durable are missing */
+    }
+    return start->applied <= start->commit && start->commit <= start->last.index;
+}
+
+/* Terms never fall in a log, and a node enters a term before it stores an entry of it. */
+static bool terms_valid(const struct dgraft_event_start *start)
+{
+    const dgraft_term snapshot = start->snapshot.position.term;
+    const bool ascend = start->compacted.term <= snapshot && snapshot <= start->last.term;
+    return ascend && start->last.term <= start->term && start->term <= DGRAFT_CORE_TERM_MAX;
+}
+
 static bool positions_valid(const struct dgraft_event_start *start)
 {
-    return start->term <= DGRAFT_CORE_TERM_MAX && (start->vote == 0 || dgraft_node_id_valid(start->vote)) &&
-           (start->term != 0 || start->vote == 0) && position_valid(start->snapshot.position) &&
-           position_valid(start->compacted) && position_valid(start->last) && position_valid(start->floor) &&
-           start->compacted.index <= start->snapshot.position.index &&
-           (start->snapshot.position.index == 0) == (start->snapshot.size == 0) &&
-           start->snapshot.position.index <= start->applied && start->applied <= start->commit &&
-           start->commit <= start->last.index && start->floor.index <= start->last.index &&
-           start->compacted.term <= start->snapshot.position.term &&
-           start->snapshot.position.term <= start->last.term && start->last.term <= start->term;
+    const bool has_snapshot = start->snapshot.position.index != 0;
+    if (!position_valid(start->snapshot.position) || has_snapshot != (start->snapshot.size != 0)) {
+        return false;
+    }
+    if (!position_valid(start->compacted) || !position_valid(start->last) || !position_valid(start->floor)) {
+        return false;
+    }
+    return indexes_valid(start) && terms_valid(start);
 }
 
 /* Checks that runs ascend in index and term, are after the compacted entries, and that the newest one ends the log. The
@@ -53,9 +81,14 @@ static bool runs_valid(const struct dgraft_event_start *start)
 
     for (uint32_t i = 0; i < start->run_count; i++) {
         const struct dgraft_term_run run = start->runs[i];
-        const bool unknown = run.term == 0 && start->damage_count > 0;
-        const bool again = i > 0 && run.term == before.term;
-        if (run.first <= before.first || again || (!unknown && (run.term == 0 || run.term < least))) {
+        const bool repeats_term = i > 0 && run.term == before.term;
+        if (run.first <= before.first || repeats_term) {
+            return false;
+        }
+
+        const bool is_damaged = run.term == 0 && start->damage_count > 0;
+        const bool term_ascends = run.term != 0 && run.term >= least;
+        if (!is_damaged && !term_ascends) {
             return false;
         }
         least = dgraft_core_max(least, run.term);
@@ -68,14 +101,17 @@ enum dgraft_status dgraft_core_start(struct step *step)
 {
     struct dgraft_core *core = step->core;
     const struct dgraft_event_start *start = &step->event->u.start;
-    if (core->started || !positions_valid(start) || !runs_valid(start) || !members_valid(core, start) ||
-        !dgraft_core_damage_valid(start)) {
+    if (core->started || !vote_valid(start) || !positions_valid(start)) {
+        return DGRAFT_STATUS_MISUSE;
+    }
+    if (!runs_valid(start) || !members_valid(core, start) || !dgraft_core_damage_valid(start)) {
         return DGRAFT_STATUS_MISUSE;
     }
     if (start->recovering) {
         return DGRAFT_STATUS_UNSUPPORTED;
     }
 
+    /* Only the newest runs are kept (rule C3). Damage in the middle of a run has split it into three. */
     const uint32_t capacity = core->config.runs_max + 2 * start->damage_count;
     const uint32_t kept = start->run_count < capacity ? start->run_count : capacity;
     const struct dgraft_term_run *runs = kept == 0 ? NULL : start->runs + (start->run_count - kept);

@@ -1,20 +1,23 @@
 /* dgraft_step: an event in, actions out. It handles the event, then the timers, and then what follows from both. */
 #include "parts.h"
 
+/* DURABLE: all WRITEs up to a number are on disk (rule C5). */
 static enum dgraft_status durable(struct step *step)
 {
     struct dgraft_core *core = step->core;
     const uint64_t seq = step->event->u.durable.seq;
     if (seq == 0 || seq > core->write_seq) {
-        return DGRAFT_STATUS_MISUSE;
+        return DGRAFT_STATUS_MISUSE; /* no WRITE had this number */
     }
-    if (seq > core->durable_seq) {
-        dgraft_core_writes_done(core, seq);
-        if (core->disk_alarm) {
-            dgraft_core_disk_watch(step);
-        }
-        step->consider_commit = true;
+    if (seq <= core->durable_seq) {
+        return DGRAFT_OK; /* an earlier event has covered it */
     }
+
+    dgraft_core_writes_done(core, seq);
+    if (core->disk_alarm) {
+        dgraft_core_disk_watch(step); /* this may be the slow write that has raised the alarm */
+    }
+    step->consider_commit = true; /* a leader's own disk counts towards the majority [§10.2.1] */
     return DGRAFT_OK;
 }
 
@@ -107,10 +110,10 @@ enum dgraft_status dgraft_step(struct dgraft_core *core, const struct dgraft_eve
         return DGRAFT_STATUS_MISUSE;
     }
 
-    core->now_ns = event->now_ns > time_before ? event->now_ns : time_before;
+    core->now_ns = dgraft_core_max(event->now_ns, time_before); /* all ages assume that time does not run back */
     const enum dgraft_status status = dispatch(&step);
     if (status != DGRAFT_OK) {
-        core->now_ns = time_before;
+        core->now_ns = time_before; /* a refused event changes nothing */
         return status;
     }
 

@@ -4,40 +4,61 @@
 
 #include <string.h>
 
-static bool flag(const bool *value)
+/* A bool with another value than 0 or 1 would be undefined behaviour. */
+static bool are_flags(const bool *const *flags, size_t count)
 {
-    unsigned char byte;
-    memcpy(&byte, value, sizeof byte);
-    return byte <= 1;
+    for (size_t i = 0; i < count; i++) {
+        unsigned char byte;
+        memcpy(&byte, flags[i], sizeof byte);
+        if (byte > 1) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static bool flags_valid(const struct dgraft_core *core)
 {
-    return flag(&core->started) && flag(&core->joined) && flag(&core->poisoned) && flag(&core->requests_due) &&
-           flag(&core->grant_due) && flag(&core->ack_due) && flag(&core->refuse_due) && flag(&core->members_due) &&
-           flag(&core->change_pending) && flag(&core->campaign_by_transfer) && flag(&core->read_asked) &&
-           flag(&core->snapshot_ack_due) && flag(&core->transfer.asked) && flag(&core->lease_void) &&
-           flag(&core->reluctant) && flag(&core->disk_full) && flag(&core->keeps_no_tail) && flag(&core->disk_alarm) &&
-           flag(&core->keeps_long_tail) && flag(&core->repairing) && flag(&core->reopen_due) &&
-           flag(&core->reopen_asked) && flag(&core->repair_writing) && flag(&core->campaign_early);
+    const bool *const flags[] = {&core->started,         &core->joined,
+                                 &core->poisoned,        &core->requests_due,
+                                 &core->grant_due,       &core->ack_due,
+                                 &core->refuse_due,      &core->members_due,
+                                 &core->change_pending,  &core->campaign_by_transfer,
+                                 &core->read_asked,      &core->snapshot_ack_due,
+                                 &core->transfer.asked,  &core->lease_void,
+                                 &core->reluctant,       &core->disk_full,
+                                 &core->keeps_no_tail,   &core->disk_alarm,
+                                 &core->keeps_long_tail, &core->repairing,
+                                 &core->reopen_due,      &core->reopen_asked,
+                                 &core->repair_writing,  &core->campaign_early};
+    return are_flags(flags, sizeof flags / sizeof flags[0]);
+}
+
+static bool ring_valid(uint32_t head, uint32_t count, uint32_t size)
+{
+    return head < size && count <= size;
 }
 
 static bool rings_valid(const struct dgraft_core *core)
 {
-    const struct dgraft_config *config = &core->config;
-    return core->writes_head < DGRAFT_CORE_WRITES && core->writes_count <= DGRAFT_CORE_WRITES &&
-           core->marks_head < DGRAFT_CORE_MARKS && core->marks_count <= DGRAFT_CORE_MARKS &&
-           core->runs_head < dgraft_config_runs(config) && core->runs_count <= dgraft_config_runs(config) &&
-           core->reads_head < config->reads_max && core->reads_count <= config->reads_max &&
-           core->damage_count <= DGRAFT_DAMAGE_MAX && (core->damage_count == 0 || core->repairing);
+    if (!ring_valid(core->writes_head, core->writes_count, DGRAFT_CORE_WRITES) ||
+        !ring_valid(core->marks_head, core->marks_count, DGRAFT_CORE_MARKS)) {
+        return false;
+    }
+    if (!ring_valid(core->runs_head, core->runs_count, dgraft_config_runs(&core->config)) ||
+        !ring_valid(core->reads_head, core->reads_count, core->config.reads_max)) {
+        return false;
+    }
+    return core->damage_count <= DGRAFT_DAMAGE_MAX && (core->damage_count == 0 || core->repairing);
 }
 
 static bool peer_valid(const struct dgraft_core *core, const struct peer *peer)
 {
-    return flag(&peer->probing) && flag(&peer->probe_due) && flag(&peer->send_pending) && flag(&peer->blocked) &&
-           flag(&peer->lookup_pending) && flag(&peer->forgot) && flag(&peer->rolled_back) && flag(&peer->added) &&
-           flag(&peer->caught_up) && flag(&peer->snapshot_slow) && flag(&peer->snapshot_wanted) &&
-           peer->inflight_head < core->config.inflight_max && peer->inflight_count <= core->config.inflight_max;
+    const bool *const flags[] = {&peer->probing,        &peer->probe_due,     &peer->send_pending,   &peer->blocked,
+                                 &peer->lookup_pending, &peer->forgot,        &peer->rolled_back,    &peer->added,
+                                 &peer->caught_up,      &peer->snapshot_slow, &peer->snapshot_wanted};
+    return are_flags(flags, sizeof flags / sizeof flags[0]) &&
+           ring_valid(peer->inflight_head, peer->inflight_count, core->config.inflight_max);
 }
 
 /* Checks that the table of slots leads from each id to the peer with that id. */
@@ -66,14 +87,23 @@ static bool peers_valid(const struct dgraft_core *core)
 
 static bool roles_valid(const struct dgraft_core *core)
 {
-    return core->role >= DGRAFT_ROLE_FOLLOWER && core->role <= DGRAFT_ROLE_LEADER &&
-           core->leader <= DGRAFT_NODE_ID_MAX && core->vote <= DGRAFT_NODE_ID_MAX &&
-           core->written_vote <= DGRAFT_NODE_ID_MAX && core->durable_vote <= DGRAFT_NODE_ID_MAX &&
-           core->read_leader <= DGRAFT_NODE_ID_MAX && core->donor <= DGRAFT_NODE_ID_MAX &&
-           core->candidate <= DGRAFT_NODE_ID_MAX && core->transfer.target <= DGRAFT_NODE_ID_MAX &&
-           core->crashed <= DGRAFT_NODE_ID_MAX && core->crashed != core->config.self &&
-           core->deferred <= DGRAFT_NODE_ID_MAX && core->deferred != core->config.self &&
-           (!core->grant_due || core->vote != 0);
+    const dgraft_node_id ids[] = {core->leader,      core->vote,    core->written_vote, core->durable_vote,
+                                  core->read_leader, core->donor,   core->candidate,    core->transfer.target,
+                                  core->crashed,     core->deferred};
+    for (size_t i = 0; i < sizeof ids / sizeof ids[0]; i++) {
+        if (ids[i] > DGRAFT_NODE_ID_MAX) {
+            return false;
+        }
+    }
+
+    /* A step would send a message to itself, or to nobody. */
+    if (core->crashed == core->config.self || core->deferred == core->config.self) {
+        return false;
+    }
+    if (core->grant_due && core->vote == 0) {
+        return false;
+    }
+    return core->role >= DGRAFT_ROLE_FOLLOWER && core->role <= DGRAFT_ROLE_LEADER;
 }
 
 /* Checks the previous membership. dgraft_core_check checks the one in force. */
@@ -85,9 +115,15 @@ static bool before_valid(const struct dgraft_core *core)
 struct dgraft_core *dgraft_core_adopt(void *memory, const struct dgraft_config *config)
 {
     struct dgraft_core *core = memory;
-    if (dgraft_config_check(config, NULL) != DGRAFT_OK || memcmp(&core->config, config, sizeof *config) != 0 ||
-        !dgraft_core_offsets_valid(core) || !flags_valid(core) || !rings_valid(core) || !roles_valid(core) ||
-        !peers_valid(core)) {
+
+    /* Each check reads only what the checks before it have found to be safe. */
+    if (dgraft_config_check(config, NULL) != DGRAFT_OK || memcmp(&core->config, config, sizeof *config) != 0) {
+        return NULL;
+    }
+    if (!dgraft_core_offsets_valid(core) || !flags_valid(core)) {
+        return NULL;
+    }
+    if (!rings_valid(core) || !roles_valid(core) || !peers_valid(core)) {
         return NULL;
     }
     if (core->started && (!before_valid(core) || dgraft_core_check(core) != NULL)) {

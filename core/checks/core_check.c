@@ -52,8 +52,9 @@ static const char *check_runs(const struct dgraft_core *core)
     for (uint32_t i = 0; i < core->runs_count; i++) {
         const struct dgraft_term_run run = *dgraft_core_run(core, i);
         const bool unknown = run.term == 0 && core->repairing; /* the entry is damaged */
-        const bool again = i > 0 && run.term == before.term;
-        if (run.first <= before.first || again || (!unknown && (run.term == 0 || run.term < least))) {
+        const bool is_new_run = run.first > before.first && (i == 0 || run.term != before.term);
+        const bool term_ascends = unknown || (run.term != 0 && run.term >= least);
+        if (!is_new_run || !term_ascends) {
             return "runs of terms ascend in index and term";
         }
         least = dgraft_core_max(least, run.term);
@@ -81,8 +82,9 @@ static const char *check_repair(const struct dgraft_core *core)
 
     for (uint32_t i = 0; i < core->damage_count; i++) {
         const struct dgraft_damage *damage = &core->damage[i].damage;
-        if (damage->first <= behind || damage->last < damage->first || damage->last > core->last.index ||
-            damage->anchor.index < damage->last || damage->anchor.index > core->last.index) {
+        const bool in_order = behind < damage->first && damage->first <= damage->last;
+        const bool anchored = damage->last <= damage->anchor.index && damage->anchor.index <= core->last.index;
+        if (!in_order || !anchored) {
             return "ranges of damage are in the log, and in order";
         }
         behind = damage->last;
@@ -114,8 +116,11 @@ static const char *check_role(const struct dgraft_core *core)
     if (leads != (core->leader == core->config.self)) {
         return "a node follows itself exactly when it leads";
     }
-    if (core->role != DGRAFT_ROLE_FOLLOWER && !dgraft_core_promotable(core) &&
-        !(leads && !core->poisoned && (core->membership.index > core->term_start || core->leaving_round != 0))) {
+
+    /* A leader that has removed itself leads until that is committed and told [§4.2.2]. */
+    const bool has_changed_members = core->membership.index > core->term_start || core->leaving_round != 0;
+    const bool may_be_leaving = leads && !core->poisoned && has_changed_members;
+    if (core->role != DGRAFT_ROLE_FOLLOWER && !dgraft_core_promotable(core) && !may_be_leaving) {
         return "only a sound voter campaigns, and leads but for its own removal";
     }
     if ((leads || core->role == DGRAFT_ROLE_CANDIDATE) && core->vote != core->config.self) {
@@ -205,15 +210,24 @@ static bool rolled_back(const struct dgraft_core *core)
 
 static const char *check_leader(const struct dgraft_core *core)
 {
+    if (core->role != DGRAFT_ROLE_LEADER) {
+        return NULL;
+    }
     if (!dgraft_core_state_durable(core)) {
         return "a leader's term and vote are durable";
     }
-    if (core->last.term != core->term || core->last.index < core->term_start ||
-        (core->term_start > core->compacted.index && dgraft_core_term_at(core, core->term_start) != core->term)) {
+
+    const bool noop_is_compacted = core->term_start <= core->compacted.index;
+    const bool has_noop = core->last.index >= core->term_start &&
+                          (noop_is_compacted || dgraft_core_term_at(core, core->term_start) == core->term);
+    if (core->last.term != core->term || !has_noop) {
         return "a leader's log ends with its own term";
     }
-    if (core->commit >= core->term_start && core->commit >= core->membership.index && !rolled_back(core) &&
-        dgraft_core_quorum(core, QUORUM_OF_MATCH) < core->commit) {
+
+    /* Otherwise another leader or other voters may have made the commit, or a peer has lost its entries since. */
+    const bool has_counted_commit =
+        core->commit >= core->term_start && core->commit >= core->membership.index && !rolled_back(core);
+    if (has_counted_commit && dgraft_core_quorum(core, QUORUM_OF_MATCH) < core->commit) {
         return "what a leader committed, a majority holds durably";
     }
     if (core->before.voters != 0 && core->membership.index > core->term_start && core->before.index > core->commit) {
@@ -237,20 +251,19 @@ static const char *check_leader(const struct dgraft_core *core)
 
 const char *dgraft_core_check(const struct dgraft_core *core)
 {
+    static const char *(*const checks[])(const struct dgraft_core *) = {
+        check_state,  check_order, dgraft_core_check_snapshot, check_runs,  check_repair,
+        check_writes, check_role,  check_membership_state,     check_leader};
     if (!core->started) {
         return NULL;
     }
 
-    const char *broken = check_state(core);
-    broken = broken != NULL ? broken : check_order(core);
-    broken = broken != NULL ? broken : dgraft_core_check_snapshot(core);
-    broken = broken != NULL ? broken : check_runs(core);
-    broken = broken != NULL ? broken : check_repair(core);
-    broken = broken != NULL ? broken : check_writes(core);
-    broken = broken != NULL ? broken : check_role(core);
-    broken = broken != NULL ? broken : check_membership_state(core);
-    if (broken == NULL && core->role == DGRAFT_ROLE_LEADER) {
-        broken = check_leader(core);
+    /* A check may rely on the rules of those before it. */
+    for (size_t i = 0; i < sizeof checks / sizeof checks[0]; i++) {
+        const char *broken = checks[i](core);
+        if (broken != NULL) {
+            return broken;
+        }
     }
-    return broken;
+    return NULL;
 }

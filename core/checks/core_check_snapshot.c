@@ -19,8 +19,11 @@ static const char *check_transfers(const struct dgraft_core *core)
         if (peer->snapshot_acked > peer->snapshot_sent) {
             return "no part of a snapshot is stored before it was sent";
         }
-        if (peer->snapshot_index == core->snapshot.position.index && peer->snapshot_index != 0 &&
-            peer->snapshot_digest == core->snapshot.digest && peer->snapshot_sent > core->snapshot.size) {
+
+        /* The size of an earlier snapshot is no longer known. */
+        const bool gets_newest = peer->snapshot_index != 0 && peer->snapshot_index == core->snapshot.position.index &&
+                                 peer->snapshot_digest == core->snapshot.digest;
+        if (gets_newest && peer->snapshot_sent > core->snapshot.size) {
             return "no more of a snapshot is sent than there is";
         }
     }
@@ -52,11 +55,16 @@ const char *dgraft_core_check_snapshot(const struct dgraft_core *core)
     }
 
     const char *broken = check_receiving(core);
-    return broken != NULL || core->role != DGRAFT_ROLE_LEADER ? broken : check_transfers(core);
+    if (broken != NULL) {
+        return broken;
+    }
+    return core->role == DGRAFT_ROLE_LEADER ? check_transfers(core) : NULL;
 }
 
-const char *dgraft_core_check_snapshot_step(const struct dgraft_core *before, const struct dgraft_core *after)
+const char *dgraft_core_check_snapshot_step(const struct dgraft_core *before, const struct dgraft_core *after,
+                                            const struct dgraft_event *event)
 {
+    (void)event;
     if (after->snapshot.position.index < before->snapshot.position.index) {
         return "the snapshot never goes back";
     }
@@ -78,19 +86,19 @@ const char *dgraft_core_check_install(const struct dgraft_core *before, const st
         return "a log is replaced only by a snapshot that it does not hold";
     }
 
-    return dgraft_position_equal(after->last, position) && dgraft_position_equal(after->compacted, position) &&
-                   after->applied == position.index && after->runs_count == 0
-               ? NULL
-               : "after an install the log is empty and begins after the snapshot";
+    const bool log_is_empty = dgraft_position_equal(after->last, position) && after->runs_count == 0;
+    const bool follows_snapshot = dgraft_position_equal(after->compacted, position) && after->applied == position.index;
+    return log_is_empty && follows_snapshot ? NULL : "after an install the log is empty and begins after the snapshot";
 }
 
 const char *dgraft_core_check_compact(const struct dgraft_core *before, const struct dgraft_core *after,
                                       const struct dgraft_action_compact *compact)
 {
-    return compact->position.index > before->compacted.index &&
-                   dgraft_position_equal(compact->position, after->compacted)
-               ? NULL
-               : "compaction goes on, and is known";
+    if (compact->position.index <= before->compacted.index ||
+        !dgraft_position_equal(compact->position, after->compacted)) {
+        return "compaction goes on, and is known";
+    }
+    return NULL;
 }
 
 const char *dgraft_core_check_chunk(const struct dgraft_core *after, const struct dgraft_action_send *send)
@@ -104,8 +112,11 @@ const char *dgraft_core_check_chunk(const struct dgraft_core *after, const struc
         chunk->bytes > chunk->snapshot.size - chunk->offset) {
         return "a chunk is a part of its snapshot";
     }
+    if (chunk->given != 0) {
+        return NULL; /* a donor keeps no state about the receiver */
+    }
 
-    for (dgraft_node_set left = chunk->given != 0 ? 0 : send->receivers; left != 0; left &= left - 1) {
+    for (dgraft_node_set left = send->receivers; left != 0; left &= left - 1) {
         const uint8_t slot = after->slot_of[dgraft_node_set_first(left)];
         if (slot == 0 || !dgraft_core_needs_snapshot(after, &after->peers[slot - 1])) {
             return "a snapshot goes to a peer that needs it";

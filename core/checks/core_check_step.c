@@ -8,8 +8,10 @@ static bool same_leadership(const struct dgraft_core *before, const struct dgraf
     return before->term == after->term && before->role == DGRAFT_ROLE_LEADER && after->role == DGRAFT_ROLE_LEADER;
 }
 
-static const char *check_terms(const struct dgraft_core *before, const struct dgraft_core *after)
+static const char *check_terms(const struct dgraft_core *before, const struct dgraft_core *after,
+                               const struct dgraft_event *event)
 {
+    (void)event;
     if (after->term < before->term || after->durable_term < before->durable_term) {
         return "the term never falls";
     }
@@ -35,20 +37,27 @@ static const char *check_roles(const struct dgraft_core *before, const struct dg
         fine = before->role != DGRAFT_ROLE_LEADER;
         break;
     case DGRAFT_ROLE_CANDIDATE:
-        fine =
-            before->role != DGRAFT_ROLE_LEADER && (before->role != DGRAFT_ROLE_FOLLOWER || told ||
-                                                   dgraft_core_decides(after, dgraft_node_set_of(after->config.self)));
+        if (before->role == DGRAFT_ROLE_FOLLOWER) {
+            fine = told || dgraft_core_decides(after, dgraft_node_set_of(after->config.self));
+        } else {
+            fine = before->role != DGRAFT_ROLE_LEADER;
+        }
         break;
     case DGRAFT_ROLE_LEADER:
-        fine = before->role != DGRAFT_ROLE_FOLLOWER && before->term == after->term &&
-               (before->role == DGRAFT_ROLE_LEADER || dgraft_core_decides(after, after->votes));
+        if (before->role == DGRAFT_ROLE_FOLLOWER || before->term != after->term) {
+            fine = false; /* it must have asked for votes in this term */
+        } else {
+            fine = before->role == DGRAFT_ROLE_LEADER || dgraft_core_decides(after, after->votes);
+        }
         break;
     }
     return fine ? NULL : "roles change only along the diagram";
 }
 
-static const char *check_log(const struct dgraft_core *before, const struct dgraft_core *after)
+static const char *check_log(const struct dgraft_core *before, const struct dgraft_core *after,
+                             const struct dgraft_event *event)
 {
+    (void)event;
     if (after->commit < before->commit || after->applied < before->applied || after->apply_sent < before->apply_sent) {
         return "commit and applied never fall";
     }
@@ -78,8 +87,12 @@ static const char *check_log(const struct dgraft_core *before, const struct dgra
 
 static bool same_members(const struct dgraft_membership *a, const struct dgraft_membership *b)
 {
-    return a->index == b->index && a->voters == b->voters && a->outgoing == b->outgoing && a->learners == b->learners &&
-           a->promote == b->promote && memcmp(a->stores, b->stores, sizeof a->stores) == 0;
+    const bool same_voters = a->voters == b->voters && a->outgoing == b->outgoing;
+    const bool same_learners = a->learners == b->learners && a->promote == b->promote;
+    if (a->index != b->index || !same_voters || !same_learners) {
+        return false;
+    }
+    return memcmp(a->stores, b->stores, sizeof a->stores) == 0;
 }
 
 /* Returns whether every majority of `a` overlaps with every majority of `b`: the voters are the same, or a joint
@@ -89,7 +102,10 @@ static bool adjacent(const struct dgraft_membership *a, const struct dgraft_memb
     if (a->outgoing == 0 && b->outgoing == 0) {
         return a->voters == b->voters;
     }
-    return a->outgoing == 0 ? b->outgoing == a->voters : b->outgoing == 0 && b->voters == a->voters;
+    if (a->outgoing == 0) {
+        return b->outgoing == a->voters;
+    }
+    return b->outgoing == 0 && b->voters == a->voters;
 }
 
 /* The membership changes only with the log, and a leader changes only a committed one. */
@@ -112,9 +128,7 @@ static const char *check_members(const struct dgraft_core *before, const struct 
         return same_members(old, new) ? NULL : "an entry's membership does not change";
     }
     if (new->index < old->index) {
-        return new->index == before->before.index &&same_members(new, &before->before)
-                   ? NULL
-                   : "a truncation brings back the membership before";
+        return same_members(new, &before->before) ? NULL : "a truncation brings back the membership before";
     }
     if (!same_leadership(before, after)) {
         return NULL;
@@ -128,10 +142,13 @@ static const char *check_members(const struct dgraft_core *before, const struct 
 static const char *check_commit_event(const struct dgraft_core *before, const struct dgraft_core *after,
                                       const struct dgraft_event *event)
 {
-    const bool led =
-        before->role == DGRAFT_ROLE_LEADER && after->term == before->term; /* it may commit and then step down */
-    if (after->commit == before->commit || event->kind == DGRAFT_EVENT_START || led ||
-        after->role == DGRAFT_ROLE_LEADER) {
+    if (after->commit == before->commit || event->kind == DGRAFT_EVENT_START) {
+        return NULL;
+    }
+
+    /* These rules are for followers. A leader may commit and then step down in one step. */
+    const bool led = before->role == DGRAFT_ROLE_LEADER && after->term == before->term;
+    if (led || after->role == DGRAFT_ROLE_LEADER) {
         return NULL;
     }
     if (event->kind == DGRAFT_EVENT_SNAPSHOT_RECEIVED) {
@@ -221,9 +238,9 @@ static const char *check_quick_answer(const struct dgraft_core *before, const st
 {
     const struct dgraft_message *request = &event->u.receive;
     const struct dgraft_action_send *send = &action->u.send;
-    if (event->kind != DGRAFT_EVENT_RECEIVE || request->type != DGRAFT_MESSAGE_READ_REQUEST ||
-        action->kind != DGRAFT_ACTION_SEND || send->message.type != DGRAFT_MESSAGE_READ_ANSWER ||
-        dgraft_node_set_first(send->receivers) != request->from) {
+    const bool is_request = event->kind == DGRAFT_EVENT_RECEIVE && request->type == DGRAFT_MESSAGE_READ_REQUEST;
+    const bool is_answer = action->kind == DGRAFT_ACTION_SEND && send->message.type == DGRAFT_MESSAGE_READ_ANSWER;
+    if (!is_request || !is_answer || dgraft_node_set_first(send->receivers) != request->from) {
         return NULL;
     }
 
@@ -252,6 +269,16 @@ static const char *check_read(const struct dgraft_core *before, const struct dgr
     }
     return led || after->commit >= after->term_start ? NULL
                                                      : "a read is answered by a leader that has committed in its term";
+}
+
+static const char *check_mend(const struct dgraft_core *before, const struct dgraft_core *after,
+                              const struct dgraft_action_mend *mend)
+{
+    const bool begins_now = !before->repair_writing && after->repair_writing && mend->seq == before->write_seq + 1;
+    if (!begins_now || !dgraft_position_equal(before->last, after->last)) {
+        return "one MEND is in progress at a time, and the log's last position stays";
+    }
+    return NULL;
 }
 
 static const char *check_action(const struct dgraft_core *before, const struct dgraft_core *after,
@@ -292,10 +319,7 @@ static const char *check_action(const struct dgraft_core *before, const struct d
                    ? NULL
                    : "parts of a snapshot are stored in order";
     case DGRAFT_ACTION_MEND:
-        return action->u.mend.seq == before->write_seq + 1 && after->repair_writing && !before->repair_writing &&
-                       dgraft_position_equal(before->last, after->last)
-                   ? NULL
-                   : "one MEND is in progress at a time, and the log's last position stays";
+        return check_mend(before, after, &action->u.mend);
     case DGRAFT_ACTION_REOPEN:
         return after->repairing ? NULL : "the storage is opened again because something is damaged";
     case DGRAFT_ACTION_OUTCOME:
@@ -309,19 +333,25 @@ static const char *check_action(const struct dgraft_core *before, const struct d
 const char *dgraft_core_check_step(const struct dgraft_core *before, const struct dgraft_core *after,
                                    const struct dgraft_event *event, const struct dgraft_actions *actions)
 {
-    const char *broken = NULL;
-    if (before->started && event->kind != DGRAFT_EVENT_START) {
-        broken = check_terms(before, after);
-        broken = broken != NULL ? broken : check_roles(before, after, event);
-        broken = broken != NULL ? broken : check_log(before, after);
-        broken = broken != NULL ? broken : check_members(before, after, event);
-        broken = broken != NULL ? broken : check_commit_event(before, after, event);
-        broken = broken != NULL ? broken : dgraft_core_check_snapshot_step(before, after);
+    static const char *(*const checks[])(const struct dgraft_core *, const struct dgraft_core *,
+                                         const struct dgraft_event *) = {
+        check_terms, check_roles, check_log, check_members, check_commit_event, dgraft_core_check_snapshot_step};
+    if (!before->started) {
+        return NULL; /* there is no earlier state to compare with */
     }
 
-    for (uint32_t i = 0; broken == NULL && before->started && i < actions->count; i++) {
+    const char *broken = NULL;
+    if (event->kind != DGRAFT_EVENT_START) {
+        for (size_t i = 0; broken == NULL && i < sizeof checks / sizeof checks[0]; i++) {
+            broken = checks[i](before, after, event);
+        }
+    }
+
+    for (uint32_t i = 0; broken == NULL && i < actions->count; i++) {
         broken = check_action(before, after, event, &actions->items[i]);
-        broken = broken != NULL ? broken : check_quick_answer(before, after, event, &actions->items[i]);
+        if (broken == NULL) {
+            broken = check_quick_answer(before, after, event, &actions->items[i]);
+        }
     }
     return broken;
 }

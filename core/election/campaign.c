@@ -21,7 +21,7 @@ void dgraft_core_pre_vote_begin(struct step *step)
     struct dgraft_core *core = step->core;
     DGRAFT_CORE_ASSERT(core->role != DGRAFT_ROLE_LEADER);
     core->campaign_by_transfer = false;
-    if (core->grant_due) {
+    if (core->grant_due) { /* its vote for another node is being written, and that node may win with it */
         dgraft_core_election_reset(core);
         return;
     }
@@ -62,9 +62,11 @@ static void requests_send(struct step *step)
     const dgraft_node_set others = dgraft_core_voters(core) & ~(pre_vote ? core->granted : core->votes);
 
     core->requests_due = false;
-    if (core->election_deadline_ns == DGRAFT_CORE_NEVER) {
+    const bool are_first_requests = core->election_deadline_ns == DGRAFT_CORE_NEVER;
+    if (are_first_requests) {
         dgraft_core_election_reset(core);
         if (!pre_vote && core->campaign_early) {
+            /* The leader is known to be gone, so a split vote need not last for a timeout (leader_crash.c). */
             const dgraft_time_ns interval_ns = core->config.heartbeat_interval_ns;
             core->election_deadline_ns = dgraft_core_after(core, interval_ns + core->election_drawn_ns % interval_ns);
         }
@@ -102,7 +104,7 @@ void dgraft_core_campaign_progress(struct step *step)
     if (!dgraft_core_state_durable(core)) {
         return;
     }
-    if (dgraft_core_decides(core, core->votes)) {
+    if (dgraft_core_decides(core, core->votes)) { /* also at a pre-candidate, whose last votes have come late */
         dgraft_core_become_leader(step);
         return;
     }
@@ -113,7 +115,7 @@ void dgraft_core_campaign_progress(struct step *step)
                 dgraft_core_become_follower(step);
                 dgraft_core_election_reset(core);
             } else {
-                dgraft_core_campaign_begin(core);
+                dgraft_core_campaign_begin(core); /* a majority would vote, so a new term disturbs nobody [§9.6] */
             }
             return;
         }

@@ -1,8 +1,8 @@
 /* How long a node waits before it campaigns, or repeats its requests. */
 #include "parts.h"
 
-/* How many election timeouts longer a node waits that avoids leading: enough for all others to be elected
- * first. */
+/* How many election timeouts longer a node waits that avoids leading. Any other node campaigns within two, and needs
+ * two more if the vote is split. */
 #define LAST_CHOICE_TIMEOUTS 4u
 
 /* splitmix64: one word of state, seeded by the configuration, so that the same events give the same timeouts (rule
@@ -32,15 +32,20 @@ void dgraft_core_election_reset(struct dgraft_core *core)
 /* Restarts the election timeout that was drawn last, for example because a leader was heard. */
 void dgraft_core_election_extend(struct dgraft_core *core)
 {
+    if (!dgraft_core_promotable(core)) {
+        core->election_deadline_ns = DGRAFT_CORE_NEVER; /* it may not campaign, for example as a learner [§4.2.1] */
+        return;
+    }
+
+    /* Once it campaigns, it has let the others go first already. */
     const bool last_choice = core->role == DGRAFT_ROLE_FOLLOWER && dgraft_core_avoids_leading(core);
     const dgraft_time_ns longer_ns = last_choice ? LAST_CHOICE_TIMEOUTS * core->config.election_timeout_ns : 0;
-    core->election_deadline_ns =
-        dgraft_core_promotable(core) ? dgraft_core_after(core, core->election_drawn_ns + longer_ns) : DGRAFT_CORE_NEVER;
+    core->election_deadline_ns = dgraft_core_after(core, core->election_drawn_ns + longer_ns);
 }
 
 /* Returns how long to wait before lost requests are repeated: a few times within one candidacy. */
 dgraft_time_ns dgraft_core_resend_interval(const struct dgraft_core *core)
 {
     const dgraft_time_ns interval_ns = core->config.election_timeout_ns / 4;
-    return interval_ns == 0 ? 1 : interval_ns;
+    return dgraft_core_max(interval_ns, 1); /* without a wait, the timer would expire in every step */
 }

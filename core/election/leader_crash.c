@@ -21,8 +21,10 @@ static bool ranks_higher(struct dgraft_position last, dgraft_node_id id, struct 
 void dgraft_core_pre_vote_defer(struct dgraft_core *core, const struct dgraft_message *message)
 {
     const struct dgraft_position last = message->u.vote_request.last;
-    if (message->term == core->term &&
-        (core->deferred == 0 || ranks_higher(last, message->from, core->deferred_last, core->deferred))) {
+    if (message->term != core->term) {
+        return; /* its sender did not follow this term's leader */
+    }
+    if (core->deferred == 0 || ranks_higher(last, message->from, core->deferred_last, core->deferred)) {
         core->deferred = message->from;
         core->deferred_last = last;
     }
@@ -45,6 +47,8 @@ bool dgraft_core_pre_vote_yield(struct step *step, const struct dgraft_message *
     return true;
 }
 
+/* Grants the pre-vote that was refused, if its log is complete enough [§3.6.1]. Otherwise begins one, unless this node
+ * would rather leave that to the others. */
 static void forget_leader(struct step *step)
 {
     struct dgraft_core *core = step->core;
@@ -68,9 +72,13 @@ void dgraft_core_leader_port(struct step *step)
     if (port->leader == 0 || core->poisoned || core->config.lease_drift_ppm != 0) {
         return;
     }
-    if (port->closed && port->leader == core->leader && core->role == DGRAFT_ROLE_FOLLOWER) {
+
+    /* A report about any other node is outdated. */
+    const bool follows_it = core->role == DGRAFT_ROLE_FOLLOWER && port->leader == core->leader;
+    if (port->closed && follows_it) {
         forget_leader(step);
     } else if (!port->closed && port->leader == core->crashed) {
+        /* The port is open after all, so the node takes its report back and protects that leader again. */
         dgraft_core_become_follower(step);
         core->leader = core->crashed;
         core->crashed = 0;

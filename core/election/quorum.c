@@ -5,9 +5,9 @@ uint64_t dgraft_core_majority_value(uint64_t *values, uint32_t count)
 {
     DGRAFT_CORE_ASSERT(count >= 1);
     if (count == 3) { /* the most frequent case: the median without sorting */
-        const uint64_t low = values[0] < values[1] ? values[0] : values[1];
-        const uint64_t high = values[0] < values[1] ? values[1] : values[0];
-        return values[2] <= low ? low : values[2] >= high ? high : values[2];
+        const uint64_t low = dgraft_core_min(values[0], values[1]);
+        const uint64_t high = dgraft_core_max(values[0], values[1]);
+        return dgraft_core_max(low, dgraft_core_min(values[2], high));
     }
 
     for (uint32_t i = 1; i < count; i++) { /* insertion sort, largest first: there are only a few values */
@@ -59,6 +59,5 @@ uint64_t dgraft_core_quorum(const struct dgraft_core *core, enum quorum_of what)
     if (core->membership.outgoing == 0) {
         return incoming;
     }
-    const uint64_t outgoing = majority_of(core, core->membership.outgoing, what);
-    return incoming < outgoing ? incoming : outgoing;
+    return dgraft_core_min(incoming, majority_of(core, core->membership.outgoing, what));
 }

@@ -14,25 +14,39 @@ static void learn_term(struct step *step, const struct dgraft_message *message)
     }
 }
 
+/* A voter answers a pre-vote in its own term, which may be older. So only the term that it repeats can be compared. */
+static bool pre_vote_counts(const struct dgraft_core *core, const struct dgraft_message *message)
+{
+    return core->role == DGRAFT_ROLE_PRE_CANDIDATE && message->u.vote_reply.term == core->term + 1;
+}
+
+static bool vote_counts(const struct dgraft_core *core, const struct dgraft_message *message)
+{
+    if (core->votes == 0) {
+        return false; /* this node has not asked in this term, or has given up */
+    }
+    if (message->u.vote_reply.term != core->term || message->term != core->term) {
+        return false; /* a vote is valid in one term only [§3.4] */
+    }
+    return dgraft_core_state_durable(core); /* it has sent no request before that */
+}
+
 void dgraft_core_recv_vote_reply(struct step *step, const struct dgraft_message *message)
 {
     struct dgraft_core *core = step->core;
-    const dgraft_term term = message->u.vote_reply.term;
     if (message->term > core->term) {
         learn_term(step, message);
         return;
     }
 
-    /* A voter answers a pre-vote in its own, older term, and a vote in the candidate's term. */
-    const bool pre_grant = message->type == DGRAFT_MESSAGE_PRE_VOTE_GRANT && core->role == DGRAFT_ROLE_PRE_CANDIDATE &&
-                           term == core->term + 1;
-    const bool grant = message->type == DGRAFT_MESSAGE_VOTE_GRANT && core->votes != 0 && term == core->term &&
-                       message->term == core->term && dgraft_core_state_durable(core);
-    if (pre_grant) { /* dgraft_core_finish counts only the voters among them */
+    /* Other refusals change nothing, because the request is repeated. dgraft_core_finish counts the voters. */
+    const bool grants_pre_vote = message->type == DGRAFT_MESSAGE_PRE_VOTE_GRANT;
+    const bool grants_vote = message->type == DGRAFT_MESSAGE_VOTE_GRANT;
+    if (grants_pre_vote && pre_vote_counts(core, message)) {
         core->granted |= dgraft_node_set_of(message->from);
-    } else if (grant) {
+    } else if (grants_vote && vote_counts(core, message)) {
         core->votes |= dgraft_node_set_of(message->from);
-    } else if (message->type == DGRAFT_MESSAGE_PRE_VOTE_GRANT || message->type == DGRAFT_MESSAGE_VOTE_GRANT) {
+    } else if (grants_pre_vote || grants_vote) {
         core->ignored++; /* a late reply, or one to another candidacy */
     }
 }

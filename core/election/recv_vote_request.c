@@ -6,8 +6,10 @@ static bool request_valid(const struct dgraft_message *message)
 {
     const struct dgraft_vote_request *request = &message->u.vote_request;
     const bool pre_vote = message->type == DGRAFT_MESSAGE_PRE_VOTE_REQUEST;
-    return request->term == (pre_vote ? message->term + 1 : message->term) &&
-           (request->last.index == 0) == (request->last.term == 0) && request->last.term <= message->term;
+    if (request->term != (pre_vote ? message->term + 1 : message->term)) {
+        return false; /* a pre-vote asks about the term that its sender has not entered yet [§9.6] */
+    }
+    return (request->last.index == 0) == (request->last.term == 0) && request->last.term <= message->term;
 }
 
 static void reply(struct step *step, const struct dgraft_message *message, enum dgraft_message_type type,
@@ -29,6 +31,7 @@ static void refuse(struct step *step, const struct dgraft_message *message, enum
           reason);
 }
 
+/* A candidate whose log is behind this one may lack a committed entry [§3.6.1]. */
 static bool log_behind(const struct dgraft_core *core, const struct dgraft_message *message)
 {
     return dgraft_position_before(message->u.vote_request.last, core->last);
@@ -57,6 +60,8 @@ static bool recovering(const struct dgraft_core *core)
 void dgraft_core_recv_pre_vote_request(struct step *step, const struct dgraft_message *message)
 {
     struct dgraft_core *core = step->core;
+
+    /* If the entries that name the members are damaged, this tells repair.c of one that it can ask. */
     core->candidate = core->membership.voters == 0 ? message->from : 0;
     if (!request_valid(message)) {
         core->ignored++;
@@ -82,10 +87,12 @@ void dgraft_core_recv_vote_request(struct step *step, const struct dgraft_messag
         return;
     }
     if (message->term < core->term) {
-        refuse(step, message, DGRAFT_REFUSE_TERM);
+        refuse(step, message, DGRAFT_REFUSE_TERM); /* which tells the candidate of the newer term [§3.3] */
         return;
     }
 
+    /* A removed or isolated node must not depose a living leader [§4.2.3]. That does not apply if the leader itself has
+     * asked for the campaign [§3.10], or to a vote that is given already, and whose grant may be lost. */
     const bool again = message->term == core->term && core->vote == message->from;
     if (!again && !message->u.vote_request.transfer && dgraft_core_leader_alive(core)) {
         refuse(step, message, DGRAFT_REFUSE_LEADER_ALIVE);
@@ -99,7 +106,7 @@ void dgraft_core_recv_vote_request(struct step *step, const struct dgraft_messag
         dgraft_core_adopt_term(step, message->term);
     }
     if (core->vote != 0 && core->vote != message->from) {
-        refuse(step, message, DGRAFT_REFUSE_VOTED);
+        refuse(step, message, DGRAFT_REFUSE_VOTED); /* one vote in a term allows one leader at most [§3.4] */
         return;
     }
 

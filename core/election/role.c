@@ -28,6 +28,8 @@ bool dgraft_core_leader_alive(const struct dgraft_core *core)
 static void leave_leadership(struct step *step)
 {
     struct dgraft_core *core = step->core;
+
+    /* The next leader may commit or drop this one's uncommitted proposals. They follow its NOOP. */
     const dgraft_index first = dgraft_core_max(core->commit, core->term_start) + 1;
     if (first <= core->last.index) {
         step->unknown_first = first;
@@ -128,8 +130,8 @@ void dgraft_core_become_leader(struct step *step)
     dgraft_core_bytes_reset(core);
     core->heartbeat_due_ns = core->now_ns;
     core->notify_due_ns = DGRAFT_CORE_NEVER;
-    core->quorum_check_ns =
-        core->peer_count == 0 ? DGRAFT_CORE_NEVER : dgraft_core_after(core, core->config.election_timeout_ns);
+    const bool is_alone = core->peer_count == 0; /* then it cannot lose its quorum */
+    core->quorum_check_ns = is_alone ? DGRAFT_CORE_NEVER : dgraft_core_after(core, core->config.election_timeout_ns);
     step->broadcast = true;
 
     step->write_entries = true;

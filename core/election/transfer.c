@@ -11,10 +11,11 @@
 #include "parts.h"
 
 /* A voter has this part of an election timeout to campaign. It must sync its vote first, and if the next ones were told
- * meanwhile, they could split the votes. */
+ * meanwhile, they could split the votes. An eighth still leaves time to try several before the transfer expires. */
 #define MAX_WAIT_SHARE 8u
 
-/* If a young voter answers first, the others have this part of an election timeout to answer, too. */
+/* If a young voter answers first, the others have this part of an election timeout to answer, too. That is less than
+ * for a campaign, because an answer needs no sync. */
 #define YOUNG_WAIT_SHARE 16u
 
 static void end(struct step *step, enum dgraft_outcome how)
@@ -70,36 +71,46 @@ void dgraft_core_transfer_to_any(struct step *step, uint64_t round)
     step->broadcast = step->broadcast || round > core->round;
 }
 
+/* Returns the outcome of a transfer that does not begin; 0: it may begin. A target of 0 means any voter. */
+static enum dgraft_outcome judge_transfer(const struct dgraft_core *core, dgraft_node_id target)
+{
+    if (core->poisoned) {
+        return DGRAFT_OUTCOME_DISK;
+    }
+    if (core->role != DGRAFT_ROLE_LEADER) {
+        return DGRAFT_OUTCOME_NOT_LEADER;
+    }
+    if (core->transfer.target != 0) {
+        return DGRAFT_OUTCOME_TRANSFERRING; /* two targets would split the votes */
+    }
+
+    const dgraft_node_id successor = target != 0 ? target : dgraft_core_transfer_best(core);
+    if (successor == core->config.self) {
+        return DGRAFT_OUTCOME_DONE;
+    }
+    if (!dgraft_node_set_has(core->membership.voters, successor)) {
+        return DGRAFT_OUTCOME_INVALID; /* it could not be elected, or no voter was heard lately */
+    }
+    return 0;
+}
+
 /* TRANSFER: begins a transfer, or refuses it with the reason. */
 enum dgraft_status dgraft_core_transfer(struct step *step)
 {
     struct dgraft_core *core = step->core;
     const struct dgraft_event_transfer *event = &step->event->u.transfer;
-    enum dgraft_outcome refusal = 0;
-    dgraft_node_id target = event->target;
-    if (core->poisoned) {
-        refusal = DGRAFT_OUTCOME_DISK;
-    } else if (core->role != DGRAFT_ROLE_LEADER) {
-        refusal = DGRAFT_OUTCOME_NOT_LEADER;
-    } else if (core->transfer.target != 0) {
-        refusal = DGRAFT_OUTCOME_TRANSFERRING;
-    } else {
-        target = target == 0 ? dgraft_core_transfer_best(core) : target;
-        if (target == core->config.self || !dgraft_node_set_has(core->membership.voters, target)) {
-            refusal = target == core->config.self ? DGRAFT_OUTCOME_DONE : DGRAFT_OUTCOME_INVALID;
-        }
-    }
-    if (refusal != 0) {
+    const enum dgraft_outcome outcome = judge_transfer(core, event->target);
+    if (outcome != 0) {
         dgraft_core_emit(step, DGRAFT_ACTION_OUTCOME)->u.outcome = (struct dgraft_action_outcome){
-            .outcome = refusal, .of = DGRAFT_OUTCOME_OF_TRANSFER, .leader = core->leader, .id = event->id};
+            .outcome = outcome, .of = DGRAFT_OUTCOME_OF_TRANSFER, .leader = core->leader, .id = event->id};
         return DGRAFT_OK;
     }
+
     if (event->target == 0) {
         dgraft_core_transfer_to_any(step, core->round + 1);
     } else {
-        begin_transfer(step, target);
+        begin_transfer(step, event->target);
     }
-
     core->transfer.id = event->id;
     core->transfer.asked = true;
     return DGRAFT_OK;
@@ -151,6 +162,23 @@ static bool awaits_mature_voter(struct dgraft_core *core)
     return core->now_ns < transfer->young_ns;
 }
 
+/* Returns the ready voters that should be tried next. One that was told to campaign before has probably declined, even
+ * if that was in an earlier transfer. So it comes after the others. */
+static dgraft_node_set next_in_turn(struct dgraft_core *core, dgraft_node_set ready)
+{
+    struct transfer *transfer = &core->transfer;
+    const bool has_told_one = transfer->next_ns != 0;
+    if ((ready & ~core->told_to_lead) == 0 && has_told_one) {
+        if ((ready & ~transfer->told) == 0) {
+            transfer->told = 0; /* each has been tried */
+        }
+        core->told_to_lead = transfer->told; /* voters that only an earlier transfer has tried come next */
+    }
+
+    const dgraft_node_set untried = ready & ~core->told_to_lead;
+    return untried != 0 ? untried : ready;
+}
+
 /* Chooses the target of a transfer to any voter, unless the current one still has time. Returns false if no voter is
  * ready. */
 static bool choose_target(struct dgraft_core *core)
@@ -161,19 +189,18 @@ static bool choose_target(struct dgraft_core *core)
     }
 
     const dgraft_node_set ready = ready_voters(core);
-    const dgraft_node_set mature = mature_voters(core);
-    if (ready == 0 || (mature != 0 && (ready & mature) == 0 && awaits_mature_voter(core))) {
+    if (ready == 0) {
         return false;
     }
-    if ((ready & ~core->told_to_lead) == 0 && transfer->next_ns != 0) {
-        if ((ready & ~transfer->told) == 0) {
-            transfer->told = 0; /* each has been tried */
-        }
-        core->told_to_lead = transfer->told; /* voters that only an earlier transfer has tried come next */
+
+    /* This wait begins when only young voters are ready, so it must not be asked for before. */
+    const dgraft_node_set mature = mature_voters(core);
+    const bool mature_may_answer = mature != 0 && (ready & mature) == 0;
+    if (mature_may_answer && awaits_mature_voter(core)) {
+        return false;
     }
 
-    const dgraft_node_set untried = ready & ~core->told_to_lead;
-    const dgraft_node_set choice = untried != 0 ? untried : ready;
+    const dgraft_node_set choice = next_in_turn(core, ready);
     transfer->target = dgraft_node_set_first((choice & mature) != 0 ? choice & mature : choice);
     transfer->next_ns = dgraft_core_after(core, core->config.election_timeout_ns / MAX_WAIT_SHARE);
     transfer->told |= dgraft_node_set_of(transfer->target);
@@ -186,13 +213,18 @@ static void tell_target(struct step *step)
 {
     struct dgraft_core *core = step->core;
     struct transfer *transfer = &core->transfer;
-    if (core->now_ns < transfer->repeat_ns || (transfer->round != 0 && !choose_target(core))) {
+    if (core->now_ns < transfer->repeat_ns) {
+        return;
+    }
+
+    const bool to_any_voter = transfer->round != 0;
+    if (to_any_voter && !choose_target(core)) {
         return;
     }
 
     const struct peer *peer = dgraft_core_peer(core, transfer->target);
     if (peer == NULL || peer->match != core->last.index) {
-        return;
+        return; /* without the whole log, the target could lose its election [§3.10] */
     }
 
     struct dgraft_action_send *send =
@@ -202,10 +234,20 @@ static void tell_target(struct step *step)
     core->lease_void = true; /* from now on the target may be elected at any time, whatever others have promised */
 }
 
-/* Returns whether this node has stepped down by itself before it told anybody to campaign, so that no election is due. */
+/* Returns whether this node has stepped down by itself before it told anybody to campaign, so that no election is
+ * due. */
 static bool is_abandoned(const struct dgraft_core *core)
 {
     return core->role != DGRAFT_ROLE_LEADER && core->term == core->transfer.term && !core->lease_void;
+}
+
+static bool has_succeeded(const struct dgraft_core *core)
+{
+    const bool to_any_voter = core->transfer.round != 0;
+    if (to_any_voter) {
+        return core->leader != 0 && core->leader != core->config.self;
+    }
+    return core->leader == core->transfer.target;
 }
 
 /* Continues the transfer under way, or ends it. */
@@ -218,15 +260,14 @@ void dgraft_core_transfer_progress(struct step *step)
     }
     if (core->poisoned) {
         end(step, DGRAFT_OUTCOME_DISK);
-    } else if (transfer->round != 0 ? core->leader != 0 && core->leader != core->config.self
-                                    : core->leader == transfer->target) {
+    } else if (has_succeeded(core)) {
         end(step, DGRAFT_OUTCOME_DONE);
     } else if (core->leader != 0 && core->term != transfer->term) {
         end(step, DGRAFT_OUTCOME_NOT_LEADER); /* another node than the target leads */
     } else if (core->membership.index != transfer->membership) {
-        end(step, DGRAFT_OUTCOME_CHANGING);
+        end(step, DGRAFT_OUTCOME_CHANGING); /* the target may no longer be a voter */
     } else if (core->now_ns >= transfer->deadline_ns || is_abandoned(core)) {
-        end(step, DGRAFT_OUTCOME_EXPIRED);
+        end(step, DGRAFT_OUTCOME_EXPIRED); /* proposals must not wait for a target that has failed [§3.10] */
     } else if (core->role == DGRAFT_ROLE_LEADER && dgraft_core_state_durable(core)) {
         tell_target(step);
     }

@@ -2,14 +2,16 @@
 #include "parts.h"
 
 /* Followers learn the new commit index from the next append. Without one, the leader sends the index after this
- * fraction of the heartbeat interval. A client that continues at once then causes no extra message and no extra
- * replies. */
+ * fraction of the heartbeat interval, by default a millisecond. A nearby client that continues at once then causes no
+ * extra message and no extra replies. */
 #define NOTIFY_PART 32u
 
 void dgraft_core_notify_commit(struct dgraft_core *core)
 {
     const dgraft_time_ns wait_ns =
         core->notify_wait_ns != 0 ? core->notify_wait_ns : core->config.heartbeat_interval_ns / NOTIFY_PART;
+
+    /* A timer that runs already is not put off, or a stream of commits would never be told. */
     if (core->peer_count > 0 && core->notify_due_ns == DGRAFT_CORE_NEVER) {
         core->notify_due_ns = dgraft_core_after(core, wait_ns);
     }
@@ -22,14 +24,20 @@ bool dgraft_core_load_is_steady(const struct dgraft_core *core)
 
 /* While commands follow each other within a heartbeat interval, the next one or the heartbeat is soon enough. That does
  * not hold if followers send commands: one of them may be waiting for this commit, as for the release of a lock. If
- * commands are rare, waiting would only cost a wake-up: the index is then sent as soon as time has moved on, so that the
- * host answers its client first. */
+ * commands are rare, waiting would only cost a wake-up: the index is then sent as soon as time has moved on, so that
+ * the host answers its client first. */
 void dgraft_core_note_command(struct dgraft_core *core)
 {
     const dgraft_time_ns interval_ns = core->config.heartbeat_interval_ns;
     const bool is_rare =
         core->commit == core->last.index && core->now_ns - core->committed_ns > interval_ns / NOTIFY_PART;
-    core->notify_wait_ns = dgraft_core_load_is_steady(core) ? DGRAFT_CORE_NEVER : is_rare ? 1 : 0;
+    if (dgraft_core_load_is_steady(core)) {
+        core->notify_wait_ns = DGRAFT_CORE_NEVER;
+    } else if (is_rare) {
+        core->notify_wait_ns = 1;
+    } else {
+        core->notify_wait_ns = 0; /* the usual time */
+    }
     core->steady_until_ns = dgraft_core_after(core, interval_ns);
 }
 

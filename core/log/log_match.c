@@ -11,8 +11,13 @@
 
 bool dgraft_core_forgotten(const struct dgraft_core *core, dgraft_index index)
 {
-    return index > core->commit && index < core->last.index && core->runs_count > 0 &&
-           index < dgraft_core_run(core, 0)->first;
+    if (index <= core->commit) {
+        return false; /* no leader contradicts it, so its term is not needed */
+    }
+    if (index >= core->last.index || core->runs_count == 0) {
+        return false; /* the last entry's term is always known */
+    }
+    return index < dgraft_core_run(core, 0)->first;
 }
 
 /* The previous membership is committed, even if this node does not know that yet, because a leader appends a new
@@ -38,6 +43,7 @@ enum agreement dgraft_core_agreement(const struct dgraft_core *core, struct dgra
         return core->asked.here == leaders.term ? AGREEMENT_SAME : AGREEMENT_OTHER;
     }
 
+    /* Terms never fall, so an entry before the oldest run cannot have a later term than that run. */
     const bool later = dgraft_core_forgotten(core, leaders.index) && dgraft_core_run(core, 0)->term != 0 &&
                        leaders.term > dgraft_core_run(core, 0)->term;
     return later ? AGREEMENT_OTHER : AGREEMENT_UNKNOWN;
@@ -59,13 +65,16 @@ static void ask(struct step *step, struct dgraft_position leaders)
 dgraft_index dgraft_core_agreed(struct step *step, const struct dgraft_append *append, dgraft_index from,
                                 dgraft_index limit, bool *parts)
 {
+    /* An unknown term does not end the search: a later entry that is the same settles all before it. */
     dgraft_index same = from;
     struct dgraft_position entry = {0, 0};
     *parts = false;
     for (dgraft_index index = from + 1; index <= limit && !*parts; index++) {
         entry = (struct dgraft_position){index, append->entries[index - append->prev.index - 1].term};
         const enum agreement agreement = dgraft_core_agreement(step->core, entry);
-        same = agreement == AGREEMENT_SAME ? index : same;
+        if (agreement == AGREEMENT_SAME) {
+            same = index;
+        }
         *parts = agreement == AGREEMENT_OTHER;
     }
 
@@ -87,7 +96,7 @@ void dgraft_core_agreement_told(struct dgraft_core *core, struct dgraft_position
     }
 
     asked->here = position.term;
-    if (asked->here == asked->leaders) {
+    if (asked->here == asked->leaders) { /* then the logs are equal up to there (Log Matching [§3.5]) */
         core->verified = dgraft_core_max(core->verified, asked->index);
         core->ack_due = true;
     }

@@ -53,6 +53,8 @@ dgraft_term dgraft_core_term_at(const struct dgraft_core *core, dgraft_index ind
     if (until > 0) {
         return dgraft_core_run(core, until - 1)->term;
     }
+
+    /* Before the oldest run, only the snapshot may still tell a term. */
     return index == core->snapshot.position.index ? core->snapshot.position.term : 0;
 }
 
@@ -71,7 +73,7 @@ void dgraft_core_runs_append(struct dgraft_core *core, dgraft_index index, dgraf
     DGRAFT_CORE_ASSERT(index == core->last.index + 1 && term >= core->last.term && term != 0);
     if (core->runs_count == 0 || dgraft_core_run(core, core->runs_count - 1)->term != term) {
         if (core->runs_count >= core->config.runs_max) {
-            drop_oldest(core);
+            drop_oldest(core); /* the host can still look its term up (rule C3) */
         }
         core->runs_count++;
         *run_at(core, core->runs_count - 1) = (struct dgraft_term_run){.first = index, .term = term};

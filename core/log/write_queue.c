@@ -44,7 +44,9 @@ void dgraft_core_writes_done(struct dgraft_core *core, uint64_t seq)
         core->durable_term = write->term;
         core->durable_vote = write->vote;
         core->durable = dgraft_core_max(write->last, core->compacted.index); /* a snapshot's entries are durable */
-        core->durable = core->repairing ? dgraft_core_min(core->durable, core->intact) : core->durable;
+        if (core->repairing) { /* nothing after a damaged entry may be acknowledged or applied (repair.c) */
+            core->durable = dgraft_core_min(core->durable, core->intact);
+        }
         core->writes_head = (core->writes_head + 1) % DGRAFT_CORE_WRITES;
         core->writes_count--;
     }

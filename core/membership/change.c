@@ -36,18 +36,23 @@ static bool dispensable(const struct dgraft_core *core, dgraft_node_id id)
     dgraft_node_set left = dgraft_node_set_of(core->config.self);
     for (uint32_t i = 0; i < core->peer_count; i++) {
         const struct peer *peer = &core->peers[i];
-        left |= peer->id != id && recent(core, peer) && !peer->rolled_back ? dgraft_node_set_of(peer->id) : 0;
+        if (peer->id != id && recent(core, peer) && !peer->rolled_back) {
+            left |= dgraft_node_set_of(peer->id);
+        }
     }
     return dgraft_core_decides(core, left);
 }
 
+/* Returns the members that should not vote until they have caught up, because they have lost entries that they had
+ * acknowledged. */
 static dgraft_node_set forgetful(const struct dgraft_core *core)
 {
     dgraft_node_set set = 0;
     for (uint32_t i = 0; i < core->peer_count; i++) {
         const struct peer *peer = &core->peers[i];
-        const bool back = peer->rolled_back && dispensable(core, peer->id);
-        set |= to_be_replaced(core, peer) || back ? dgraft_node_set_of(peer->id) : 0;
+        if (to_be_replaced(core, peer) || (peer->rolled_back && dispensable(core, peer->id))) {
+            set |= dgraft_node_set_of(peer->id);
+        }
     }
     return set;
 }
@@ -82,7 +87,7 @@ void dgraft_core_catch_up(struct dgraft_core *core, struct peer *peer)
     peer->caught_up = core->now_ns - peer->catch_up_began_ns < core->config.election_timeout_ns;
     round_begin(core, peer);
     if (peer->caught_up && dgraft_node_set_has(core->membership.promote, peer->id)) {
-        core->members_due = true;
+        core->members_due = true; /* the leader can promote it now */
     }
 }
 
@@ -189,6 +194,7 @@ static void next_make(struct dgraft_core *core, const struct dgraft_membership *
     disk_ids_fill(core, target, next);
 }
 
+/* Returns DONE if a change may begin, and otherwise why not. */
 static enum dgraft_outcome judge(struct dgraft_core *core, const struct dgraft_membership *target)
 {
     if (core->poisoned) {
@@ -198,8 +204,10 @@ static enum dgraft_outcome judge(struct dgraft_core *core, const struct dgraft_m
         return DGRAFT_OUTCOME_NOT_LEADER;
     }
     if (core->transfer.target != 0) {
-        return DGRAFT_OUTCOME_TRANSFERRING;
+        return DGRAFT_OUTCOME_TRANSFERRING; /* the log must not grow while the target catches up [§3.10] */
     }
+
+    /* The last change is over when its second entry is committed, and a leader that it has removed is gone. */
     if (!may_change(core) || core->membership.outgoing != 0 || core->leaving_round != 0) {
         return DGRAFT_OUTCOME_CHANGING;
     }
@@ -210,6 +218,7 @@ static enum dgraft_outcome judge(struct dgraft_core *core, const struct dgraft_m
         return DGRAFT_OUTCOME_INVALID;
     }
 
+    /* A voter that lacks entries would delay commits, so it must catch up as a learner first [§4.2.1]. */
     const dgraft_node_set new_voters = target->voters & ~core->membership.voters;
     return ready(core, new_voters) == new_voters ? DGRAFT_OUTCOME_DONE : DGRAFT_OUTCOME_BEHIND;
 }
@@ -253,15 +262,19 @@ static void leave_when_told(struct step *step)
 {
     struct dgraft_core *core = step->core;
     if (core->leaving_round == 0) {
-        core->leaving_round = core->round + 1;
+        core->leaving_round = core->round + 1; /* this round carries the commit index */
         step->broadcast = true;
-    } else if (core->transfer.target == 0 && dgraft_core_quorum(core, QUORUM_OF_ROUND) >= core->leaving_round) {
-        if (dgraft_core_transfer_best(core) != 0) {
-            dgraft_core_transfer_to_any(step,
-                                        core->leaving_round); /* if it does not end in time, this node steps down */
-        } else {
-            dgraft_core_become_follower(step);
-        }
+        return;
+    }
+    if (core->transfer.target != 0 || dgraft_core_quorum(core, QUORUM_OF_ROUND) < core->leaving_round) {
+        return; /* it is handing over already, or no majority has answered yet */
+    }
+
+    /* A transfer spares the cluster an election timeout. If it expires, this node steps down anyway. */
+    if (dgraft_core_transfer_best(core) != 0) {
+        dgraft_core_transfer_to_any(step, core->leaving_round);
+    } else {
+        dgraft_core_become_follower(step);
     }
 }
 
@@ -299,7 +312,7 @@ void dgraft_core_members_progress(struct step *step)
     if (!may_change(core)) {
         return;
     }
-    if (core->change_pending && core->membership.outgoing == 0) {
+    if (core->change_pending && core->membership.outgoing == 0) { /* its last entry is committed */
         DGRAFT_CORE_ASSERT(core->membership.index >= core->change_index);
         core->change_pending = false;
         answer(step, core->change_id, DGRAFT_OUTCOME_DONE);
@@ -307,8 +320,8 @@ void dgraft_core_members_progress(struct step *step)
     if (!dgraft_node_set_has(dgraft_core_voters(core), core->config.self)) {
         leave_when_told(step);
     } else if (!next_wanted(core, &next)) {
-        core->members_due = core->departing != 0;
+        core->members_due = core->departing != 0; /* only removed nodes may be left to tell */
     } else if (!step->write_entries && core->transfer.target == 0) {
-        append(step, &next);
+        append(step, &next); /* otherwise later: a step has one WRITE, and a transfer needs a log that stands still */
     }
 }

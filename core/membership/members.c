@@ -13,6 +13,8 @@ static void clocks_set(struct dgraft_core *core)
     if (core->role == DGRAFT_ROLE_FOLLOWER) {
         dgraft_core_election_extend(core); /* only voters may campaign, and this node may have become one */
     }
+
+    /* A leader that was alone has had no quorum to lose [§6.2]. */
     if (core->role == DGRAFT_ROLE_LEADER && core->peer_count > 0 && core->quorum_check_ns == DGRAFT_CORE_NEVER) {
         core->quorum_check_ns = dgraft_core_after(core, core->config.election_timeout_ns);
     }
@@ -25,7 +27,10 @@ static dgraft_node_set replaced(const struct dgraft_core *core, const struct dgr
     for (uint32_t i = 0; i < core->peer_count; i++) {
         const struct peer *peer = &core->peers[i];
         const uint64_t store = dgraft_membership_store(membership, peer->id);
-        set |= store != 0 && peer->disk_id != 0 && store != peer->disk_id ? dgraft_node_set_of(peer->id) : 0;
+        const bool both_known = store != 0 && peer->disk_id != 0;
+        if (both_known && store != peer->disk_id) {
+            set |= dgraft_node_set_of(peer->id);
+        }
     }
     return set;
 }
@@ -66,7 +71,8 @@ bool dgraft_core_members_can_roll_back(const struct dgraft_core *core, dgraft_in
 }
 
 /* After this many election timeouts without a message, another disk that used a member's node id is forgotten, if the
- * member's own disk is heard. */
+ * member's own disk is heard. That is longer than any election timer (deadlines.c), so a node that still campaigns is
+ * not reported again and again. */
 #define FOREIGN_TIMEOUTS 8u
 
 static void forget_foreign(const struct dgraft_core *core, struct peer *peer)
@@ -86,9 +92,11 @@ static void forget_foreign(const struct dgraft_core *core, struct peer *peer)
  * recorded it in the membership (change.c). */
 bool dgraft_core_disk_foreign(struct step *step, struct peer *peer, const struct dgraft_message *message)
 {
-    const bool unknown = peer->disk_id == 0 && message->generation == 0;
-    if (message->store == 0 || unknown) {
-        return false;
+    if (message->store == 0) {
+        return false; /* its host uses no disk ids */
+    }
+    if (peer->disk_id == 0 && message->generation == 0) {
+        return false; /* there is none to compare it with yet */
     }
     if (message->store == peer->disk_id) {
         forget_foreign(step->core, peer);
@@ -97,7 +105,9 @@ bool dgraft_core_disk_foreign(struct step *step, struct peer *peer, const struct
 
     peer->foreign_at_ns = step->core->now_ns;
     peer->forgot = message->generation != 0;
-    step->core->members_due = step->core->members_due || (peer->forgot && step->core->role == DGRAFT_ROLE_LEADER);
+    if (peer->forgot && step->core->role == DGRAFT_ROLE_LEADER) {
+        step->core->members_due = true; /* the leader may have to record the new disk id */
+    }
     if (peer->foreign != message->store) {
         peer->foreign = message->store;
         dgraft_core_emit(step, DGRAFT_ACTION_NOTICE)->u.notice = (struct dgraft_action_notice){

@@ -3,9 +3,15 @@
 
 bool dgraft_core_membership_valid(const struct dgraft_core *core, const struct dgraft_membership *membership)
 {
-    const dgraft_node_set all = dgraft_membership_all(membership);
-    return membership->voters != 0 && (membership->voters & membership->learners) == 0 &&
-           (membership->promote & ~membership->learners) == 0 && dgraft_node_set_count(all) <= core->config.members_max;
+    if (membership->voters == 0) {
+        return false; /* nobody could be elected */
+    }
+    if ((membership->voters & membership->learners) != 0 || (membership->promote & ~membership->learners) != 0) {
+        return false; /* a member votes or learns, and only a learner can be promoted */
+    }
+
+    /* The core's block has a fixed number of slots for peers (rule C2). */
+    return dgraft_node_set_count(dgraft_membership_all(membership)) <= core->config.members_max;
 }
 
 /* Returns whether a membership refers to another disk than this one under this node's id. If it names no disk id, it
@@ -18,10 +24,14 @@ bool dgraft_core_membership_valid(const struct dgraft_core *core, const struct d
 static bool self_foreign(const struct dgraft_core *core, const struct dgraft_membership *membership)
 {
     if (core->disk_id == 0) {
-        return false;
+        return false; /* the host uses no disk ids */
     }
+
     const uint64_t store = dgraft_membership_store(membership, core->config.self);
-    return store != core->disk_id && (store != 0 || core->generation != 0 || core->joined);
+    if (store != 0) {
+        return store != core->disk_id;
+    }
+    return core->generation != 0 || core->joined;
 }
 
 /* Returns whether this disk is not the one that the members know. A membership that removes this node does not name its
@@ -46,8 +56,14 @@ static bool still_needed(const struct dgraft_core *core)
            !self_foreign(core, &core->before);
 }
 
+/* Returns whether this node may become the leader. */
 bool dgraft_core_promotable(const struct dgraft_core *core)
 {
-    return !core->poisoned && !core->repairing && !dgraft_core_self_foreign(core) &&
-           (dgraft_node_set_has(dgraft_core_voters(core), core->config.self) || still_needed(core));
+    if (core->poisoned || core->repairing) {
+        return false; /* it could not store new entries, or not send its own */
+    }
+    if (dgraft_core_self_foreign(core)) {
+        return false; /* it does not know what its predecessor has promised */
+    }
+    return dgraft_node_set_has(dgraft_core_voters(core), core->config.self) || still_needed(core);
 }

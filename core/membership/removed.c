@@ -4,7 +4,8 @@
  * not count. */
 #include "parts.h"
 
-/* How long the leader keeps telling a removed node, in election timeouts, after the removal is committed. */
+/* How long the leader keeps telling a removed node, in election timeouts, after the removal is committed. That outlasts
+ * a short outage, and soon ends the messages to a node that is gone for good. */
 #define TELL_TIMEOUTS 4u
 
 static void deadline_set(struct dgraft_core *core)
@@ -53,7 +54,7 @@ void dgraft_core_departing_progress(struct step *step)
     struct dgraft_core *core = step->core;
     dgraft_node_set told = 0;
     if (core->commit >= core->departing_index && core->departing_round == 0) {
-        core->departing_round = core->round + 1;
+        core->departing_round = core->round + 1; /* the removal has just been committed, and this round says so */
         step->broadcast = true;
         deadline_set(core);
     }

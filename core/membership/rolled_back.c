@@ -17,16 +17,29 @@
  */
 #include "parts.h"
 
+/* Returns whether a refusal shows that the peer lacks an entry that it has acknowledged. */
+static bool proves_loss(const struct peer *peer, const struct dgraft_append_refuse *refuse)
+{
+    if (refuse->reason != DGRAFT_REFUSE_MISMATCH) {
+        return false;
+    }
+    if (refuse->prev < peer->match) {
+        return false; /* its hint cannot be after `prev`, so it says nothing about `match` */
+    }
+    return refuse->hint.index < peer->match && refuse->round > peer->match_round;
+}
+
 void dgraft_core_check_rollback(struct step *step, struct peer *peer, const struct dgraft_append_refuse *refuse)
 {
     struct dgraft_core *core = step->core;
-    if (refuse->reason != DGRAFT_REFUSE_MISMATCH || refuse->hint.index >= peer->match || refuse->prev < peer->match ||
-        refuse->round <= peer->match_round) {
+    if (!proves_loss(peer, refuse)) {
         return;
     }
     if (peer->lacks_ns == 0) {
         peer->lacks_ns = core->now_ns;
     }
+
+    /* A node that repairs its log may ask all other members first. Each of them gets an election timeout. */
     if (core->now_ns - peer->lacks_ns < (core->peer_count + 1) * core->config.election_timeout_ns) {
         return;
     }

@@ -9,9 +9,13 @@
 #include <dgraft/types.h>
 
 /* For the scheduling of both sides, which short round trips do not average out. */
-#define PROBE_SLACK_NS      UINT64_C(1500000)
+#define PROBE_SLACK_NS UINT64_C(1500000)
+
+/* Keeps the shifts defined. So many doublings make a wait of months. */
 #define PROBE_DOUBLINGS_MAX 32u
-#define PROBE_FALL_SHARE    8u
+
+/* A quick answer lowers the usual time by this part of the difference, as in TCP's estimate (RFC 6298). */
+#define PROBE_FALL_SHARE 8u
 
 /* Must be all zero at the beginning. */
 struct probe_timer {

@@ -28,7 +28,7 @@ dgraft_time_ns dgraft_core_lease_until(const struct dgraft_core *core)
     }
     const uint64_t round = dgraft_core_quorum(core, QUORUM_OF_ROUND);
     if (round == 0 || core->round - round >= DGRAFT_CORE_ROUNDS) {
-        return 0;
+        return 0; /* no quorum has answered yet, or the time of its round is overwritten */
     }
     const dgraft_time_ns lease_ns =
         core->config.election_timeout_ns / MILLION * (MILLION - core->config.lease_drift_ppm);

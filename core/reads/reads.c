@@ -54,7 +54,7 @@ void dgraft_core_read(struct step *step)
     struct dgraft_core *core = step->core;
     const uint64_t id = step->event->u.read.id;
     if (core->poisoned || core->repairing) {
-        refuse_read(step, id, DGRAFT_OUTCOME_DISK);
+        refuse_read(step, id, DGRAFT_OUTCOME_DISK); /* it cannot apply the entries that the read would wait for */
     } else if (core->leader == 0) {
         refuse_read(step, id, DGRAFT_OUTCOME_NOT_LEADER);
     } else if (core->reads_count == core->config.reads_max) {
@@ -106,14 +106,18 @@ static uint64_t oldest_round(struct dgraft_core *core)
     return oldest;
 }
 
-/* A peer with entries in flight may be waiting for its disk. */
+/* Returns the peer that will probably answer first; NULL: none is known to be quick. One with entries in flight may be
+ * waiting for its disk, and one without a trip time still owes an answer. */
 static struct peer *find_fastest(struct dgraft_core *core, dgraft_node_set among)
 {
     struct peer *fastest = NULL;
     for (uint32_t i = 0; i < core->peer_count; i++) {
         struct peer *peer = &core->peers[i];
-        if (dgraft_node_set_has(among, peer->id) && peer->trip_ns != 0 && peer->match == core->last.index &&
-            (fastest == NULL || peer->trip_ns < fastest->trip_ns)) {
+        const bool is_idle = peer->trip_ns != 0 && peer->match == core->last.index;
+        if (!is_idle || !dgraft_node_set_has(among, peer->id)) {
+            continue;
+        }
+        if (fastest == NULL || peer->trip_ns < fastest->trip_ns) {
             fastest = peer;
         }
     }
@@ -156,7 +160,7 @@ void dgraft_core_reads_progress(struct step *step)
 
     const uint64_t oldest = oldest_round(core);
     if (oldest <= core->round) {
-        return;
+        return; /* a round is under way, and all later reads will share the next */
     }
 
     core->ask_all_ns = DGRAFT_CORE_NEVER;

@@ -6,7 +6,8 @@
  * the same. */
 #include "parts.h"
 
-/* Intervals between two attempts, in election timeouts. */
+/* Intervals between two attempts, in election timeouts. So failed attempts stop proposals for a tenth of the time at
+ * first, and later for less than a hundredth. */
 #define WAIT_TIMEOUTS_LEAST 10u
 #define WAIT_TIMEOUTS_MOST  160u
 
@@ -33,9 +34,11 @@ void dgraft_core_disk(struct step *step)
     const bool changes = core->disk_full != step->event->u.disk.full;
     core->disk_full = step->event->u.disk.full;
     core->keeps_no_tail = core->disk_full && !step->event->u.disk.keeps_tail;
-    step->consider_compact = step->consider_compact || core->disk_full;
+    if (core->disk_full) {
+        step->consider_compact = true; /* that may free some space */
+    }
     if (changes && core->role == DGRAFT_ROLE_FOLLOWER) {
-        dgraft_core_election_extend(core);
+        dgraft_core_election_extend(core); /* it now campaigns later than the others, or no longer does */
     }
     dgraft_core_disk_watch(step);
 }
@@ -45,7 +48,7 @@ static void seek_successor(struct step *step)
     struct dgraft_core *core = step->core;
     struct step_down *step_down = &core->step_down;
     const dgraft_time_ns timeout_ns = core->config.election_timeout_ns;
-    if (step_down->term != core->term) {
+    if (step_down->term != core->term) { /* the first attempt of this leadership need not wait */
         *step_down = (struct step_down){.term = core->term, .wait_ns = WAIT_TIMEOUTS_LEAST * timeout_ns};
     }
     if (core->now_ns < step_down->again_ns || dgraft_core_transfer_best(core) == 0) {
@@ -61,7 +64,9 @@ void dgraft_core_disk_watch(struct step *step)
 {
     struct dgraft_core *core = step->core;
     core->disk_alarm = dgraft_core_disk_alarmed(core);
-    if ((core->disk_alarm || core->reluctant) && core->role == DGRAFT_ROLE_LEADER && core->transfer.target == 0) {
+
+    const bool avoids_leading = core->disk_alarm || core->reluctant;
+    if (avoids_leading && core->role == DGRAFT_ROLE_LEADER && core->transfer.target == 0) {
         seek_successor(step);
     }
 }

@@ -3,12 +3,17 @@
  * supply, so that operators learn which disk would help. */
 #include "parts.h"
 
-static bool fetch_valid(const struct dgraft_core *core, const struct dgraft_message *message)
+/* Returns whether a node could have sent this request. */
+static bool fetch_valid(const struct dgraft_message *message)
 {
     const struct dgraft_fetch *fetch = &message->u.fetch;
-    return fetch->first != 0 && fetch->first <= fetch->last && fetch->last <= fetch->anchor.index &&
-           fetch->anchor.index - fetch->last <= 1 && fetch->anchor.term != 0 && fetch->anchor.term <= message->term &&
-           dgraft_core_state_durable(core);
+    if (fetch->first == 0 || fetch->first > fetch->last) {
+        return false;
+    }
+    if (fetch->anchor.index < fetch->last || fetch->anchor.index - fetch->last > 1) {
+        return false; /* the anchor is the last requested entry, or the one after it */
+    }
+    return fetch->anchor.term != 0 && fetch->anchor.term <= message->term; /* it is in the sender's log */
 }
 
 /* The entries that this node can supply; none if first > last. */
@@ -44,7 +49,7 @@ static enum dgraft_fetch_verdict verdict_of(const struct dgraft_core *core, cons
 {
     const dgraft_term known = dgraft_core_term_at(core, fetch->anchor.index);
     if (fetch->anchor.index > core->last.index || (known != 0 && known != fetch->anchor.term)) {
-        return DGRAFT_FETCH_HAVE_NOT;
+        return DGRAFT_FETCH_HAVE_NOT; /* without the anchor, the entries here may be others (Log Matching [§3.5]) */
     }
     if (gift.first <= gift.last) {
         return DGRAFT_FETCH_HAVE;
@@ -57,7 +62,11 @@ void dgraft_core_recv_fetch(struct step *step, struct peer *peer, const struct d
 {
     struct dgraft_core *core = step->core;
     const struct dgraft_fetch *fetch = &message->u.fetch;
-    if (!fetch_valid(core, message) || core->reopen_due) {
+
+    /* A reply needs a durable term (rule C4), and a log that is not about to be read anew. The sender will ask
+     * again. */
+    const bool can_answer = dgraft_core_state_durable(core) && !core->reopen_due;
+    if (!fetch_valid(message) || !can_answer) {
         core->ignored++;
         return;
     }
@@ -79,6 +88,8 @@ void dgraft_core_recv_fetch(struct step *step, struct peer *peer, const struct d
     if (verdict == DGRAFT_FETCH_HAVE) {
         send->message.u.fetch_answer.first = gift.first;
         send->last.index = gift.last;
+
+        /* The receiver may store the committed ones without the rest (recv_fetch_answer.c). */
         const dgraft_index committed = dgraft_core_min(gift.last, core->commit);
         send->message.u.fetch_answer.here = (struct dgraft_position){committed, dgraft_core_term_at(core, committed)};
     } else if (verdict == DGRAFT_FETCH_HAVE_NOT && core->role == DGRAFT_ROLE_LEADER) {

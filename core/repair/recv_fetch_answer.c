@@ -5,13 +5,20 @@
 static bool entries_valid(const struct dgraft_core *core, const struct dgraft_fetch_answer *answer,
                           const struct dgraft_damage *damage)
 {
-    dgraft_term term = dgraft_core_max(dgraft_core_term_at(core, damage->first - 1), 1);
-    const bool splits = answer->first > damage->first && answer->first + answer->count - 1 < damage->last;
-    if (answer->count == 0 || answer->entries == NULL || answer->count - 1 > damage->last - answer->first ||
-        (splits && core->damage_count == DGRAFT_DAMAGE_MAX)) {
+    if (answer->count == 0 || answer->entries == NULL) {
         return false;
     }
+    if (answer->count - 1 > damage->last - answer->first) {
+        return false; /* they would overwrite intact entries */
+    }
 
+    const bool splits = answer->first > damage->first && answer->first + answer->count - 1 < damage->last;
+    if (splits && core->damage_count == DGRAFT_DAMAGE_MAX) {
+        return false; /* there is no room to note the two ranges that would be left */
+    }
+
+    /* Terms never fall, so these lie between those of the entry before the damage and of the anchor. */
+    dgraft_term term = dgraft_core_max(dgraft_core_term_at(core, damage->first - 1), 1);
     for (uint32_t i = 0; i < answer->count; i++) {
         const struct dgraft_entry *entry = &answer->entries[i];
         if (entry->index != answer->first + i || entry->term < term || entry->term > damage->anchor.term) {
@@ -35,6 +42,8 @@ static void write_repair(struct step *step, const struct dgraft_fetch_answer *an
     dgraft_core_writes_push(core, core->repair_seq);
 }
 
+/* Uncommitted entries must replace the contradicted ones in one write (repair.c). Committed ones may come in parts,
+ * because no leader will ever have others. */
 bool dgraft_core_repair_committed(struct step *step, const struct dgraft_fetch_answer *answer)
 {
     struct dgraft_core *core = step->core;
@@ -68,6 +77,22 @@ bool dgraft_core_repair_committed(struct step *step, const struct dgraft_fetch_a
     return true;
 }
 
+/* Returns whether an answer is about the range of damage that is being fetched, and can be used now. */
+static bool answer_is_awaited(const struct dgraft_core *core, const struct dgraft_fetch_answer *answer)
+{
+    if (core->damage_count == 0 || core->reopen_due) {
+        return false; /* the repair is over */
+    }
+    if (core->repair_writing) {
+        return false; /* the range is about to shrink */
+    }
+
+    /* Entries that were chosen for another anchor may come from another history. */
+    const struct dgraft_damage *damage = &core->damage[core->fetch_nth].damage;
+    const bool begins_within = answer->first >= damage->first && answer->first <= damage->last;
+    return begins_within && dgraft_core_damage_anchored(core, damage, answer->anchor);
+}
+
 void dgraft_core_recv_fetch_answer(struct step *step, const struct dgraft_message *message)
 {
     struct dgraft_core *core = step->core;
@@ -76,14 +101,13 @@ void dgraft_core_recv_fetch_answer(struct step *step, const struct dgraft_messag
     if (core->repairing && dgraft_core_repair_overwrites(step, message)) {
         return;
     }
-
-    struct dgraft_damage_status *asked = core->damage_count == 0 ? NULL : &core->damage[core->fetch_nth];
-    if (asked == NULL || core->repair_writing || core->reopen_due || answer->first < asked->damage.first ||
-        answer->first > asked->damage.last || !dgraft_core_damage_anchored(core, &asked->damage, answer->anchor)) {
+    if (!answer_is_awaited(core, answer)) {
         core->ignored++;
         return;
     }
 
+    /* The status reports each peer's newest answer, so that an operator learns which disk would help. */
+    struct dgraft_damage_status *asked = &core->damage[core->fetch_nth];
     asked->have_not &= ~from;
     asked->damaged &= ~from;
     asked->compacted &= ~from;
@@ -98,7 +122,7 @@ void dgraft_core_recv_fetch_answer(struct step *step, const struct dgraft_messag
     case DGRAFT_FETCH_HAVE_NOT:
         asked->have_not |= from;
         if (message->from == core->leader && message->term == core->term) {
-            dgraft_core_repair_not_held(core, answer);
+            dgraft_core_repair_not_held(core, answer); /* what a leader lacks is not committed [§3.6.3] */
         }
         return;
     case DGRAFT_FETCH_DAMAGED:

@@ -32,6 +32,20 @@
  *      acknowledge it and apply it. The core does not know the term of a repaired entry; the next START reports it. */
 #include "parts.h"
 
+/* The anchor is the intact entry after the damage. If there is none, it is the last position, which storage keeps
+ * apart. */
+static bool anchor_valid(const struct dgraft_damage *damage, struct dgraft_position last)
+{
+    if (damage->anchor.term == 0) {
+        return false;
+    }
+    if (damage->last == last.index) {
+        return dgraft_position_equal(damage->anchor, last);
+    }
+    return damage->anchor.index == damage->last + 1 && damage->anchor.term <= last.term;
+}
+
+/* Returns whether the ranges of damage are in the log, in ascending order, and have their anchors. */
 bool dgraft_core_damage_valid(const struct dgraft_event_start *start)
 {
     dgraft_index behind = start->compacted.index;
@@ -41,10 +55,9 @@ bool dgraft_core_damage_valid(const struct dgraft_event_start *start)
 
     for (uint32_t i = 0; i < start->damage_count; i++) {
         const struct dgraft_damage *damage = &start->damage[i];
-        const bool ends = damage->last == start->last.index;
-        if (damage->first <= behind || damage->last < damage->first || damage->last > start->last.index ||
-            damage->anchor.index != (ends ? damage->last : damage->last + 1) || damage->anchor.term == 0 ||
-            damage->anchor.term > start->last.term || (ends && damage->anchor.term != start->last.term)) {
+        const bool in_order =
+            behind < damage->first && damage->first <= damage->last && damage->last <= start->last.index;
+        if (!in_order || !anchor_valid(damage, start->last)) {
             return false;
         }
         behind = damage->last;
@@ -108,6 +121,7 @@ static void reopen(struct dgraft_core *core, uint64_t behind)
     core->intact = dgraft_core_min(core->durable, core->last.index);
 }
 
+/* DAMAGED: the host has found a damaged entry while running. Only a new START says which entries are affected. */
 void dgraft_core_damaged(struct step *step)
 {
     struct dgraft_core *core = step->core;
@@ -115,7 +129,9 @@ void dgraft_core_damaged(struct step *step)
         return;
     }
     dgraft_core_become_follower(step);
-    core->leader = core->leader == core->config.self ? 0 : core->leader;
+    if (core->leader == core->config.self) {
+        core->leader = 0;
+    }
     core->election_deadline_ns = DGRAFT_CORE_NEVER;
     reopen(core, core->write_seq);
 }
@@ -156,9 +172,12 @@ static bool contradicts(const struct dgraft_core *core, const struct dgraft_entr
     const struct dgraft_position leaders = {entry->index, entry->term};
     const struct dgraft_damage *damage = damage_at(core, entry->index);
     if (entry->index <= core->commit || entry->index > core->last.index) {
-        return false;
+        return false; /* committed entries are the same in every log, and there is no other to compare with */
     }
-    return damage != NULL ? entry->term > damage->anchor.term : dgraft_core_agreement(core, leaders) == AGREEMENT_OTHER;
+    if (damage != NULL) {
+        return entry->term > damage->anchor.term;
+    }
+    return dgraft_core_agreement(core, leaders) == AGREEMENT_OTHER;
 }
 
 /* Returns the first entry to fetch from the leader, if the logs are known to differ at `parted`: the first damaged one
@@ -170,33 +189,50 @@ static dgraft_index fetch_from(const struct dgraft_core *core, dgraft_index part
     return unsure < first && dgraft_core_forgotten(core, unsure) ? unsure : first;
 }
 
+/* Returns whether an entry was repaired since the start. The core does not learn the terms of those. */
+static bool was_repaired(const struct dgraft_core *core, dgraft_index index, dgraft_index intact)
+{
+    if (index <= core->commit || index > intact) {
+        return false; /* its term does not matter, or it is still damaged */
+    }
+    return !dgraft_core_forgotten(core, index) && dgraft_core_term_at(core, index) == 0;
+}
+
 /* Checks whether an append shows that the leader's log differs from this one. If so, damaged entries before that point
  * may still equal the leader's, and may have been acknowledged here. All entries up to that point must therefore be
  * replaced in one write. They may not fit into an append, so the node fetches them. */
 static void look_for_conflict(struct dgraft_core *core, const struct dgraft_append *append, dgraft_index intact)
 {
+    if (core->repair_writing || core->conflict_term == core->term) {
+        return; /* the damage is about to change, or the conflict with this leader is known already */
+    }
+
+    /* Fetched entries will follow the intact ones, so those must be in this append, or known to equal the leader's. */
     const bool joins = append->prev.index <= intact || core->verified >= intact || intact <= core->commit;
-    if (core->repair_writing || !joins || core->conflict_term == core->term) {
+    if (!joins) {
         return;
     }
 
     bool known = true;
     for (uint32_t i = 0; i < append->count; i++) {
         const struct dgraft_entry *entry = &append->entries[i];
-        const dgraft_index first = fetch_from(core, entry->index, intact);
-        known = known && (entry->index <= core->commit || entry->index > intact ||
-                          dgraft_core_forgotten(core, entry->index) || dgraft_core_term_at(core, entry->index) != 0);
-        if (contradicts(core, entry)) {
-            if (!known) { /* the logs may differ earlier, in repaired entries, whose terms the next START reports */
-                reopen(core, core->write_seq);
-                return;
-            }
-            core->conflict =
-                (struct dgraft_fetch){.first = first, .last = entry->index, .anchor = {entry->index, entry->term}};
-            core->conflict_term = core->term;
-            core->fetch_at_ns = core->now_ns;
+        if (was_repaired(core, entry->index, intact)) {
+            known = false;
+        }
+        if (!contradicts(core, entry)) {
+            continue;
+        }
+        if (!known) { /* the logs may differ earlier, in repaired entries, whose terms the next START reports */
+            reopen(core, core->write_seq);
             return;
         }
+
+        const dgraft_index first = fetch_from(core, entry->index, intact);
+        core->conflict =
+            (struct dgraft_fetch){.first = first, .last = entry->index, .anchor = {entry->index, entry->term}};
+        core->conflict_term = core->term;
+        core->fetch_at_ns = core->now_ns;
+        return;
     }
 }
 
@@ -221,12 +257,18 @@ void dgraft_core_repair_not_held(struct dgraft_core *core, const struct dgraft_f
         return;
     }
 
+    if (core->repair_writing || core->conflict_term == core->term) {
+        return; /* the damage is about to change, or the conflict with this leader is known already */
+    }
+    if (answer->here.index <= core->commit) {
+        return; /* nothing may replace a committed entry, and the leader's log may have grown since */
+    }
+    if (answer->anchor.term >= core->term) {
+        return; /* the anchor is this leader's own entry, so the reply is older than that */
+    }
+
     const dgraft_index intact = core->damage[0].damage.first - 1;
     const dgraft_index first = dgraft_core_min(answer->here.index, intact + 1);
-    if (core->repair_writing || core->conflict_term == core->term || answer->here.index <= core->commit ||
-        answer->anchor.term >= core->term) {
-        return;
-    }
     if (dgraft_core_max(core->verified, core->commit) + 1 < first) {
         /* The leader's appends have not reached this point yet. They will not if the leader is searching for where the
          * logs differ, and gets refusals with a lower index than it asked about. Repaired entries are acknowledged only
@@ -251,29 +293,46 @@ static bool awaits_confirmation(const struct dgraft_core *core, const struct dgr
     return first->index == core->commit + 1 && core->verified < core->commit && contradicts(core, first);
 }
 
+/* Returns whether a message brings the entries that were requested for the conflict. */
+static bool answers_conflict(const struct dgraft_core *core, const struct dgraft_message *message)
+{
+    const struct dgraft_fetch_answer *answer = &message->u.fetch_answer;
+    if (core->conflict_term != core->term || message->from != core->leader || message->term != core->term) {
+        return false; /* a contradiction counts only in the term of its leader */
+    }
+    return answer->verdict == DGRAFT_FETCH_HAVE && answer->first == core->conflict.first &&
+           dgraft_position_equal(answer->anchor, core->conflict.anchor);
+}
+
+/* Returns whether entries could follow `prev` in this term's leader's log: without gaps, and without a falling term. */
+static bool continues_log(const struct dgraft_core *core, const struct dgraft_append *append)
+{
+    dgraft_term term = dgraft_core_max(dgraft_core_term_at(core, append->prev.index), 1);
+    for (uint32_t i = 0; i < append->count; i++) {
+        const struct dgraft_entry *entry = &append->entries[i];
+        if (entry->index != append->prev.index + 1 + i || entry->term < term || entry->term > core->term) {
+            return false;
+        }
+        term = entry->term;
+    }
+    return true;
+}
+
 bool dgraft_core_repair_overwrites(struct step *step, const struct dgraft_message *message)
 {
     struct dgraft_core *core = step->core;
     const struct dgraft_fetch_answer *answer = &message->u.fetch_answer;
-    if (core->conflict_term != core->term || message->from != core->leader || message->term != core->term ||
-        answer->verdict != DGRAFT_FETCH_HAVE || answer->first != core->conflict.first ||
-        !dgraft_position_equal(answer->anchor, core->conflict.anchor)) {
-        return false;
-    }
-
     const struct dgraft_append append = {
         .prev = {answer->first - 1, 0}, .entries = answer->entries, .count = answer->count};
-    for (uint32_t i = 0; i < append.count; i++) {
-        const dgraft_term before = i == 0 ? dgraft_core_term_at(core, append.prev.index) : append.entries[i - 1].term;
-        if (append.entries[i].index != answer->first + i || append.entries[i].term < dgraft_core_max(before, 1) ||
-            append.entries[i].term > core->term) {
-            return false;
-        }
-    }
-
-    if (core->repair_writing || core->reopen_due || append.prev.index >= core->last.index) {
+    if (!answers_conflict(core, message) || !continues_log(core, &append)) {
         return false;
     }
+    if (core->repair_writing || core->reopen_due || append.prev.index >= core->last.index) {
+        return false; /* the log is changing already, or has nothing left to replace */
+    }
+
+    /* The log may be truncated only after the commit index, and only if all replacements are here. Otherwise the
+     * committed entries among these repair the damage in place. */
     if (append.prev.index < core->commit || append.prev.index + append.count < core->conflict.last) {
         if (!dgraft_core_repair_committed(step, answer)) {
             return false;
@@ -283,6 +342,7 @@ bool dgraft_core_repair_overwrites(struct step *step, const struct dgraft_messag
         }
         return true;
     }
+
     if (awaits_confirmation(core, &append.entries[0])) {
         return false;
     }
@@ -299,43 +359,55 @@ bool dgraft_core_repair_overwrites(struct step *step, const struct dgraft_messag
     return true;
 }
 
-bool dgraft_core_repair_admits(struct step *step, const struct dgraft_append *append)
+/* Compares an append with the entries before the damage, which is all that this node may acknowledge and commit. It
+ * stores nothing, so the leader must send the rest again later. */
+static void verify_intact(struct step *step, const struct dgraft_append *append, dgraft_index intact)
 {
     struct dgraft_core *core = step->core;
     const dgraft_index prev = append->prev.index;
     const dgraft_index end = prev + append->count;
-    const dgraft_index intact =
-        core->damage_count > 0 ? core->damage[0].damage.first - 1 : dgraft_core_min(core->intact, core->last.index);
-    const bool known = prev <= core->commit || dgraft_core_agreement(core, append->prev) == AGREEMENT_SAME;
-    const bool told = dgraft_core_forgotten(core, prev) || dgraft_core_term_at(core, prev) != 0;
-    if (!core->reopen_due && prev > core->commit && prev <= intact && !told) {
-        reopen(core, core->write_seq); /* the entry was repaired: the next START reports its term */
-    }
-    if (core->reopen_due || (prev > intact && intact < core->commit)) {
-        refuse_in_repair(core, append, dgraft_core_min(intact, prev),
-                         DGRAFT_REFUSE_FULL); /* it has the entry, or a peer has */
-        core->ack_due = true;
-        return false;
-    }
-    if (prev <= intact && !known) {
-        return true; /* an ordinary mismatch */
-    }
-
-    look_for_conflict(core, append, intact);
-    if (prev > intact) {
-        refuse_in_repair(core, append, intact, DGRAFT_REFUSE_MISMATCH); /* shows whether the logs differ there */
-        return false;
-    }
-
-    bool parts = false;
     const dgraft_index known_same = dgraft_core_min(dgraft_core_max(prev, dgraft_core_min(core->commit, end)), intact);
+    bool parts = false;
     const dgraft_index same = dgraft_core_agreed(step, append, known_same, dgraft_core_min(end, intact), &parts);
+
     core->verified = dgraft_core_max(core->verified, same);
     core->commit = dgraft_core_max(core->commit, dgraft_core_min(append->commit, same));
     core->ack_due = true;
     core->refuse_due = false;
     if (same < end) {
         refuse_in_repair(core, append, prev, DGRAFT_REFUSE_FULL);
+    }
+}
+
+bool dgraft_core_repair_admits(struct step *step, const struct dgraft_append *append)
+{
+    struct dgraft_core *core = step->core;
+    const dgraft_index prev = append->prev.index;
+    const dgraft_index intact =
+        core->damage_count > 0 ? core->damage[0].damage.first - 1 : dgraft_core_min(core->intact, core->last.index);
+    if (!core->reopen_due && was_repaired(core, prev, intact)) {
+        reopen(core, core->write_seq); /* the next START reports its term */
+    }
+
+    /* If the damage begins among committed entries, the logs are equal there, and going back would not help. FULL makes
+     * the leader wait until they are fetched, or until the storage is open again. */
+    const bool follows_committed_damage = prev > intact && intact < core->commit;
+    if (core->reopen_due || follows_committed_damage) {
+        refuse_in_repair(core, append, dgraft_core_min(intact, prev), DGRAFT_REFUSE_FULL);
+        core->ack_due = true;
+        return false;
+    }
+
+    const bool prev_matches = prev <= core->commit || dgraft_core_agreement(core, append->prev) == AGREEMENT_SAME;
+    if (prev <= intact && !prev_matches) {
+        return true; /* an ordinary mismatch */
+    }
+
+    look_for_conflict(core, append, intact);
+    if (prev > intact) {
+        refuse_in_repair(core, append, intact, DGRAFT_REFUSE_MISMATCH); /* shows whether the logs differ there */
+    } else {
+        verify_intact(step, append, intact);
     }
     return false;
 }
@@ -355,7 +427,7 @@ static void shrink(struct dgraft_core *core)
     const uint32_t at = core->fetch_nth;
     const struct dgraft_damage whole = core->damage[at].damage;
     DGRAFT_CORE_ASSERT(core->repair_first.index >= whole.first && core->repair_last <= whole.last);
-    if (core->repair_first.index > whole.first && core->repair_last < whole.last) {
+    if (core->repair_first.index > whole.first && core->repair_last < whole.last) { /* two ranges are left */
         DGRAFT_CORE_ASSERT(core->damage_count < DGRAFT_DAMAGE_MAX);
         for (uint32_t i = core->damage_count++; i > at; i--) {
             core->damage[i] = core->damage[i - 1];
@@ -384,11 +456,18 @@ static void repaired(struct dgraft_core *core)
     }
 
     shrink(core);
-    core->fetch_nth = core->fetch_nth < core->damage_count ? core->fetch_nth : 0;
-    core->fetch_at_ns = core->now_ns; /* continue with the same peer */
-    core->fetch_slot -= core->fetch_slot > 0 ? 1 : 0;
+    if (core->fetch_nth >= core->damage_count) {
+        core->fetch_nth = 0;
+    }
 
-    /* The entries that a peer supplied may be among those that the leader's log contradicts. */
+    /* The peer that has supplied these entries is asked for the next ones at once. */
+    core->fetch_at_ns = core->now_ns;
+    if (core->fetch_slot > 0) {
+        core->fetch_slot--;
+    }
+
+    /* The entries that a peer supplied may be among those that the leader's log contradicts. Then the conflict no
+     * longer begins at the damage, and only their terms can show where it does. */
     const bool parts = core->conflict_term == core->term && core->conflict.first == core->repair_first.index;
     if (core->damage_count == 0 || (parts && core->conflict.first < core->damage[0].damage.first)) {
         reopen(core, core->write_seq);
@@ -403,43 +482,65 @@ static dgraft_node_id outsider(const struct dgraft_core *core)
     return core->slot_of[id] == 0 ? id : 0;
 }
 
-/* Sends a FETCH to the next peer. After the last one it continues with the next range of damage. */
-static void fetch(struct step *step)
+/* Returns the node to ask now; 0: none is known. After the last one, the turn passes to the next range of damage. */
+static dgraft_node_id next_supplier(struct dgraft_core *core)
 {
-    struct dgraft_core *core = step->core;
     const dgraft_node_id last = outsider(core);
-    core->fetch_at_ns = dgraft_core_after(core, dgraft_core_resend_interval(core));
-    if (!dgraft_core_state_durable(core)) {
-        return;
-    }
-
-    dgraft_core_donor_watch(core);
     if (core->fetch_slot >= core->peer_count + (last != 0 ? 1 : 0)) {
         core->fetch_slot = 0;
         core->fetch_nth = core->fetch_nth + 1 < core->damage_count ? core->fetch_nth + 1 : 0;
     }
 
-    const dgraft_node_id asked = core->fetch_slot < core->peer_count ? core->peers[core->fetch_slot].id : last;
-    core->fetch_slot++;
-    const bool proves = core->conflict_term == core->term && core->leader != 0;
-    if (proves || asked == core->leader) {
-        core->leader_asked_ns = core->now_ns;
+    const uint32_t slot = core->fetch_slot++;
+    return slot < core->peer_count ? core->peers[slot].id : last;
+}
+
+/* Asks the leader for the entries that replace the contradicted ones. */
+static void fetch_conflict(struct step *step)
+{
+    struct dgraft_core *core = step->core;
+
+    /* Entries that were committed meanwhile equal the leader's, and no write may replace them. */
+    const dgraft_index settled = dgraft_core_min(core->commit, core->damage[0].damage.first - 1);
+    core->conflict.first = dgraft_core_max(core->conflict.first, dgraft_core_min(settled + 1, core->conflict.last));
+    dgraft_core_emit_send(step, dgraft_node_set_of(core->leader), DGRAFT_MESSAGE_FETCH)->message.u.fetch =
+        core->conflict;
+}
+
+/* If the damage has two possible anchors, chance decides between them (anchor_lower). */
+static void fetch_damage(struct step *step, dgraft_node_id supplier)
+{
+    struct dgraft_core *core = step->core;
+    const struct dgraft_damage *damage = &core->damage[core->fetch_nth].damage;
+    const struct dgraft_position after = position_after(core, damage);
+    const bool has_two_anchors = after.term != 0 && !dgraft_position_equal(after, damage->anchor);
+    const bool uses_after = has_two_anchors && dgraft_core_random(core) % 2 != 0;
+
+    struct dgraft_action_send *send = dgraft_core_emit_send(step, dgraft_node_set_of(supplier), DGRAFT_MESSAGE_FETCH);
+    send->message.u.fetch = (struct dgraft_fetch){
+        .first = damage->first, .last = damage->last, .anchor = uses_after ? after : damage->anchor};
+}
+
+/* Sends a FETCH to the next peer, and another to a leader whose log contradicts this one. */
+static void fetch(struct step *step)
+{
+    struct dgraft_core *core = step->core;
+    core->fetch_at_ns = dgraft_core_after(core, dgraft_core_resend_interval(core));
+    if (!dgraft_core_state_durable(core)) {
+        return; /* nothing may be sent now (rule C4) */
     }
-    if (proves) {
-        /* Entries that were committed meanwhile equal the leader's, and no write may replace them. */
-        const dgraft_index settled = dgraft_core_min(core->commit, core->damage[0].damage.first - 1);
-        core->conflict.first = dgraft_core_max(core->conflict.first, dgraft_core_min(settled + 1, core->conflict.last));
-        dgraft_core_emit_send(step, dgraft_node_set_of(core->leader), DGRAFT_MESSAGE_FETCH)->message.u.fetch =
-            core->conflict;
+
+    dgraft_core_donor_watch(core);
+    const dgraft_node_id supplier = next_supplier(core);
+    const bool has_conflict = core->conflict_term == core->term && core->leader != 0;
+    if (has_conflict || supplier == core->leader) {
+        core->leader_asked_ns = core->now_ns; /* it needs no reminder */
     }
-    if (asked != 0) {
-        const struct dgraft_damage *damage = &core->damage[core->fetch_nth].damage;
-        const struct dgraft_position after = position_after(core, damage);
-        const bool other =
-            after.term != 0 && !dgraft_position_equal(after, damage->anchor) && dgraft_core_random(core) % 2 != 0;
-        struct dgraft_action_send *send = dgraft_core_emit_send(step, dgraft_node_set_of(asked), DGRAFT_MESSAGE_FETCH);
-        send->message.u.fetch = (struct dgraft_fetch){
-            .first = damage->first, .last = damage->last, .anchor = other ? after : damage->anchor};
+    if (has_conflict) {
+        fetch_conflict(step);
+    }
+    if (supplier != 0) {
+        fetch_damage(step, supplier);
     }
 }
 
@@ -483,10 +584,16 @@ void dgraft_core_repair_progress(struct step *step)
     }
 
     dgraft_core_donor_reply(step);
-    if (core->reopen_due && core->reopen_seq == 0) {
-        core->reopen_seq = core->write_seq;
+    if (!core->reopen_due) {
+        return;
     }
-    if (core->reopen_due && !core->reopen_asked && !core->repair_writing && core->durable_seq >= core->reopen_seq) {
+    if (core->reopen_seq == 0) {
+        core->reopen_seq = core->write_seq; /* the WRITE of this step has its number by now */
+    }
+
+    /* The next START must find all that was written. */
+    const bool is_written = !core->repair_writing && core->durable_seq >= core->reopen_seq;
+    if (is_written && !core->reopen_asked) {
         core->reopen_asked = true;
         (void)dgraft_core_emit(step, DGRAFT_ACTION_REOPEN);
     }

@@ -11,6 +11,8 @@ void dgraft_core_peer_lag_tell(struct step *step)
         if (peer->probing && core->now_ns - peer->progress_at_ns < core->config.election_timeout_ns) {
             continue; /* a new leader does not know yet how far this peer is */
         }
+
+        /* A lag ends at half the limit, so that a peer near the limit causes no notice with every heartbeat. */
         const uint64_t lag = core->last.index - peer->match;
         const bool begins = peer->lag == 0 && lag >= most;
         const bool ends = peer->lag != 0 && lag < (most + 1) / 2;

@@ -15,9 +15,13 @@ static void refuse_proposals(struct step *step, enum dgraft_outcome why, uint32_
 
 static bool event_valid(const struct dgraft_event_propose *propose)
 {
-    return propose->count >= 1 && propose->entries != NULL &&
-           (propose->kind == DGRAFT_ENTRY_COMMAND || propose->kind == DGRAFT_ENTRY_NOOP ||
-            propose->kind == DGRAFT_ENTRY_SESSION);
+    if (propose->count == 0 || propose->entries == NULL) {
+        return false;
+    }
+
+    /* Only the core may append a membership, because it has to check it first (change.c). */
+    return propose->kind == DGRAFT_ENTRY_COMMAND || propose->kind == DGRAFT_ENTRY_NOOP ||
+           propose->kind == DGRAFT_ENTRY_SESSION;
 }
 
 static void accept(struct step *step, uint32_t count, uint64_t bytes)
@@ -28,6 +32,8 @@ static void accept(struct step *step, uint32_t count, uint64_t bytes)
         .first = {.index = core->last.index + 1, .term = core->term},
         .count = count,
     };
+
+    /* A follower that has forwarded the entries waits for their commit, so it is told of that at once (replicate.c). */
     const dgraft_node_id origin = step->event->u.propose.origin;
     if (dgraft_node_id_valid(origin) && core->slot_of[origin] != 0) {
         core->peers[core->slot_of[origin] - 1u].awaited = core->last.index + count;
@@ -62,7 +68,7 @@ enum dgraft_status dgraft_core_propose(struct step *step)
     if (!event_valid(propose)) {
         return DGRAFT_STATUS_MISUSE;
     }
-    if (core->role == DGRAFT_ROLE_LEADER && core->transfer.target != 0) {
+    if (core->role == DGRAFT_ROLE_LEADER && core->transfer.target != 0) { /* the target must catch up [§3.10] */
         refuse_proposals(step, DGRAFT_OUTCOME_TRANSFERRING, 0, propose->count);
         return DGRAFT_OK;
     }

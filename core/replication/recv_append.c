@@ -3,17 +3,31 @@
  * contradicts one of them, something is badly wrong, and this node halts. */
 #include "parts.h"
 
+/* Returns whether an append's nth membership exists, describes this entry, and is valid. */
+static bool membership_fits(const struct dgraft_core *core, const struct dgraft_append *append, uint32_t nth,
+                            const struct dgraft_entry *entry)
+{
+    return nth < append->membership_count && append->memberships[nth].index == entry->index &&
+           dgraft_core_membership_valid(core, &append->memberships[nth]);
+}
+
 /* Returns whether a leader could have sent this append. */
 static bool append_valid(const struct dgraft_core *core, const struct dgraft_message *message)
 {
     const struct dgraft_append *append = &message->u.append;
-    dgraft_term term = dgraft_core_max(append->prev.term, 1); /* no entry has term 0 */
-    uint32_t memberships = 0;
-    if ((append->prev.index == 0) != (append->prev.term == 0) || append->prev.term > message->term ||
-        append->prev.index > UINT64_MAX - 1 - append->count || (append->count > 0 && append->entries == NULL)) {
+    if ((append->prev.index == 0) != (append->prev.term == 0) || append->prev.term > message->term) {
+        return false; /* no log has such a position */
+    }
+    if (append->prev.index > UINT64_MAX - 1 - append->count) {
+        return false; /* the index after its last entry would overflow */
+    }
+    if (append->count > 0 && append->entries == NULL) {
         return false;
     }
 
+    /* Indexes have no gaps, and terms neither fall nor pass the leader's own. */
+    dgraft_term term = dgraft_core_max(append->prev.term, 1); /* no entry has term 0 */
+    uint32_t memberships = 0;
     for (uint32_t i = 0; i < append->count; i++) {
         const struct dgraft_entry *entry = &append->entries[i];
         if (entry->index != append->prev.index + 1 + i || entry->term < term) {
@@ -21,8 +35,7 @@ static bool append_valid(const struct dgraft_core *core, const struct dgraft_mes
         }
         term = entry->term;
         if (entry->kind == DGRAFT_ENTRY_MEMBERSHIP) {
-            if (memberships == append->membership_count || append->memberships[memberships].index != entry->index ||
-                !dgraft_core_membership_valid(core, &append->memberships[memberships])) {
+            if (!membership_fits(core, append, memberships, entry)) {
                 return false;
             }
             memberships++;
@@ -31,6 +44,7 @@ static bool append_valid(const struct dgraft_core *core, const struct dgraft_mes
     return (append->count == 0 || term <= message->term) && memberships == append->membership_count;
 }
 
+/* A term that the core does not know contradicts nothing. */
 static bool term_differs(const struct dgraft_core *core, dgraft_index index, dgraft_term term)
 {
     const dgraft_term known = dgraft_core_term_at(core, index);
@@ -81,7 +95,7 @@ static struct dgraft_position hint_for(const struct dgraft_core *core, struct dg
 {
     struct dgraft_position hint;
     hint.index = dgraft_core_runs_floor(core, dgraft_core_min(prev.index, core->last.index), prev.term);
-    if (dgraft_core_forgotten(core, hint.index)) {
+    if (dgraft_core_forgotten(core, hint.index)) { /* only the host knows its term, so go back to a certain match */
         hint.index = dgraft_core_min(hint.index, dgraft_core_matched_prefix(core));
     }
     hint.index = dgraft_core_max(hint.index, core->commit);
@@ -97,7 +111,9 @@ static void truncate_to(struct dgraft_core *core, dgraft_index keep)
     dgraft_core_writes_clip(core, keep);
     dgraft_core_runs_truncate(core, keep);
     core->verified = dgraft_core_min(core->verified, keep);
-    core->asked.index = core->asked.index > keep ? 0 : core->asked.index;
+    if (core->asked.index > keep) {
+        core->asked.index = 0; /* the host's answer would be about a truncated entry */
+    }
     dgraft_core_members_roll_back(core, keep);
 }
 
@@ -127,11 +143,14 @@ static bool entries_take(struct step *step, const struct dgraft_append *append, 
     const dgraft_index keep = dgraft_core_agreed(step, append, committed, here, &parts);
 
     *taken = keep;
-    if (keep == end || (keep < here && !parts)) {
-        return true; /* a repeated or late append must not truncate; or the host is asked for a term */
+    if (keep == end) {
+        return true; /* a repeated or late append must not truncate the entries after it */
+    }
+    if (keep < here && !parts) {
+        return true; /* whether the next entry differs is unknown until the host has looked up its term */
     }
     if (!dgraft_core_members_can_roll_back(core, keep)) {
-        return false;
+        return false; /* it would truncate a committed membership, which no leader does */
     }
     if (keep < core->last.index) {
         truncate_to(core, keep);
@@ -190,6 +209,8 @@ static void append_take(struct step *step, const struct dgraft_append *append)
     if (core->repairing && !dgraft_core_repair_admits(step, append)) {
         return;
     }
+
+    /* The consistency check: entries may only follow one that both logs hold [§3.5]. */
     if (prev > core->commit && dgraft_core_agreement(core, append->prev) != AGREEMENT_SAME) {
         refuse_append(core, append, hint_for(core, append->prev), DGRAFT_REFUSE_MISMATCH);
         return;
@@ -201,11 +222,12 @@ static void append_take(struct step *step, const struct dgraft_append *append)
         return;
     }
 
+    /* Entries after `taken` may be those of an older leader, so this leader's commit index does not cover them. */
     core->verified = dgraft_core_max(core->verified, taken);
     core->commit = dgraft_core_max(core->commit, dgraft_core_min(append->commit, taken));
     core->refuse_due = false;
     if (taken < end) {
-        refuse_append(core, append, append->prev, DGRAFT_REFUSE_FULL);
+        refuse_append(core, append, append->prev, DGRAFT_REFUSE_FULL); /* the leader sends the rest again later */
     }
     if (append->count == 0 || core->verified <= core->durable) {
         core->ack_due = true; /* nothing new must be written first */
@@ -230,9 +252,18 @@ static void refuse_old_leader(struct step *step, const struct dgraft_message *me
 static bool is_commit_notice(const struct dgraft_core *core, const struct dgraft_message *message)
 {
     const struct dgraft_append *append = &message->u.append;
-    const bool answered = message->term == core->term && append->round == core->leader_round && !core->ack_due &&
-                          append->prev.index == core->acked && core->verified == core->acked;
-    return answered && append->count == 0 && dgraft_core_min(append->commit, append->prev.index) > core->commit;
+    const bool same_round = message->term == core->term && append->round == core->leader_round;
+    if (append->count != 0 || !same_round) {
+        return false; /* the leader waits for the answer to entries, and to each new round */
+    }
+
+    const bool all_acknowledged = !core->ack_due && append->prev.index == core->acked && core->verified == core->acked;
+    if (!all_acknowledged) {
+        return false;
+    }
+
+    /* Without a new commit index it is a probe: the last acknowledgement may be lost. */
+    return dgraft_core_min(append->commit, append->prev.index) > core->commit;
 }
 
 void dgraft_core_recv_append(struct step *step, const struct dgraft_message *message)
@@ -243,6 +274,7 @@ void dgraft_core_recv_append(struct step *step, const struct dgraft_message *mes
         return;
     }
 
+    /* A term has one leader at most [§3.4]. */
     const bool second_leader = message->term == core->term && core->leader != 0 && core->leader != message->from;
     if (second_leader || !append_valid(core, message)) {
         core->ignored++;
@@ -252,7 +284,11 @@ void dgraft_core_recv_append(struct step *step, const struct dgraft_message *mes
     const bool notice = is_commit_notice(core, message);
     dgraft_core_hear_leader(step, message, message->u.append.round);
     append_take(step, &message->u.append);
-    core->ack_due = core->ack_due && !notice;
+    if (notice) {
+        core->ack_due = false;
+    }
+
+    /* The node must not be elected while it knows of committed entries that it lacks (campaign.c). */
     core->lacks = dgraft_core_max(core->lacks, message->u.append.commit);
     if (core->lacks <= core->last.index) {
         core->lacks = 0;

@@ -6,13 +6,36 @@
  * much space, and may keep all the rest. When the disk is full, no entry before the snapshot is kept. */
 #include "parts.h"
 
+/* Returns whether the host could have made this snapshot: it has bytes, and ends with an applied entry of this log. */
+static bool made_valid(const struct dgraft_core *core, const struct dgraft_snapshot *made)
+{
+    if (made->position.index == 0 || made->position.term == 0 || made->size == 0) {
+        return false;
+    }
+
+    const dgraft_term known = dgraft_core_term_at(core, made->position.index);
+    return made->position.index <= core->applied && (known == 0 || known == made->position.term);
+}
+
+/* Returns whether the event changes the snapshot, or what the log keeps before it. */
+static bool brings_news(const struct dgraft_core *core, const struct dgraft_event_snapshot *event)
+{
+    const struct dgraft_snapshot *made = &event->snapshot;
+    if (made->position.index != core->snapshot.position.index) {
+        return made->position.index > core->snapshot.position.index; /* a received one may have overtaken it */
+    }
+    if (made->digest != core->snapshot.digest) {
+        return true; /* the earlier one was damaged */
+    }
+    return event->tail_begins > core->tail_begins || event->keeps_long_tail != core->keeps_long_tail;
+}
+
 enum dgraft_status dgraft_core_snapshot_made(struct step *step)
 {
     struct dgraft_core *core = step->core;
-    const struct dgraft_snapshot *made = &step->event->u.snapshot.snapshot;
-    const dgraft_term known = dgraft_core_term_at(core, made->position.index);
-    if (made->position.index == 0 || made->position.term == 0 || made->size == 0 ||
-        made->position.index > core->applied || (known != 0 && known != made->position.term)) {
+    const struct dgraft_event_snapshot *event = &step->event->u.snapshot;
+    const struct dgraft_snapshot *made = &event->snapshot;
+    if (!made_valid(core, made)) {
         return DGRAFT_STATUS_MISUSE;
     }
     if (core->damage_count > 0 && made->position.index >= core->damage[0].damage.first) {
@@ -20,15 +43,10 @@ enum dgraft_status dgraft_core_snapshot_made(struct step *step)
         return DGRAFT_OK;
     }
 
-    const bool replaces = made->position.index == core->snapshot.position.index && /* the earlier one was damaged */
-                          made->digest != core->snapshot.digest;
-    const bool changes_tail = made->position.index == core->snapshot.position.index &&
-                              (step->event->u.snapshot.tail_begins > core->tail_begins ||
-                               step->event->u.snapshot.keeps_long_tail != core->keeps_long_tail);
-    if (made->position.index > core->snapshot.position.index || replaces || changes_tail) {
+    if (brings_news(core, event)) {
         core->snapshot = *made;
-        core->tail_begins = step->event->u.snapshot.tail_begins;
-        core->keeps_long_tail = step->event->u.snapshot.keeps_long_tail;
+        core->tail_begins = event->tail_begins;
+        core->keeps_long_tail = event->keeps_long_tail;
         step->consider_compact = true;
         step->consider_sends = true;
     }
@@ -65,6 +83,8 @@ static dgraft_index too_heavy(const struct dgraft_core *core)
 void dgraft_core_compact(struct step *step)
 {
     struct dgraft_core *core = step->core;
+
+    /* A received snapshot of entries that the log holds waits until they are applied (install.c). */
     const dgraft_index ahead = core->snapshot_ahead.position.index;
     if (ahead != 0 && ahead <= core->applied) {
         if (ahead > core->snapshot.position.index) {

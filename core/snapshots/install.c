@@ -34,6 +34,8 @@ static void install(struct step *step, const struct dgraft_event_snapshot_receiv
     core->commit = position.index;
     core->apply_sent = position.index;
     core->applied = position.index;
+
+    /* Nothing changes only if this is the membership in force, and no earlier one is kept for a truncation. */
     if (core->membership.index != received->membership.index || core->before.voters != 0) {
         core->membership = received->membership; /* the newest membership was in the log, which is gone [§5.1] */
         core->before = (struct dgraft_membership){.index = 0};
@@ -50,51 +52,76 @@ static void install(struct step *step, const struct dgraft_event_snapshot_receiv
     }
 }
 
+/* Returns whether only a new START can tell what the snapshot leaves of the log. */
+static bool needs_reopen(const struct dgraft_core *core, struct dgraft_position position, enum agreement agreement)
+{
+    if (agreement == AGREEMENT_UNKNOWN) {
+        return true; /* only the storage knows the term of the entry at that index */
+    }
+    if (!core->repairing) {
+        return false;
+    }
+
+    /* A snapshot that ends before the damage, in a log that holds it, changes nothing about the repair. */
+    const bool ends_before_damage = core->damage_count > 0 && position.index < core->damage[0].damage.first;
+    return agreement != AGREEMENT_SAME || !ends_before_damage;
+}
+
+/* Keeps the log, from which the snapshot's entries are applied. */
+static void adopt_snapshot(struct step *step, const struct dgraft_snapshot *snapshot)
+{
+    struct dgraft_core *core = step->core;
+    core->snapshot_ahead = *snapshot;
+    if (core->role != DGRAFT_ROLE_LEADER) { /* a leader commits only by an entry of its own term [§3.6.2] */
+        core->commit = dgraft_core_max(core->commit, snapshot->position.index);
+    }
+    step->consider_compact = true;
+}
+
 enum dgraft_status dgraft_core_snapshot_received(struct step *step)
 {
     struct dgraft_core *core = step->core;
     const struct dgraft_event_snapshot_received *received = &step->event->u.snapshot_received;
     const struct dgraft_position position = received->snapshot.position;
-    if (position.index == 0 || position.term == 0 || position.term > DGRAFT_CORE_TERM_MAX ||
-        received->snapshot.size == 0) {
+    const bool term_possible = position.term != 0 && position.term <= DGRAFT_CORE_TERM_MAX;
+    if (position.index == 0 || !term_possible || received->snapshot.size == 0) {
         return DGRAFT_STATUS_MISUSE;
     }
-    if (dgraft_snapshot_equal(&received->snapshot, &core->receiving)) {
+
+    if (dgraft_snapshot_equal(&received->snapshot, &core->receiving)) { /* its transfer is over, whatever follows */
         core->receiving = (struct dgraft_snapshot){.size = 0};
         core->received = 0;
         core->received_next = 0;
         core->chunk_writes = 0;
     }
-    if (core->poisoned || position.index <= core->snapshot.position.index ||
-        position.index <= core->snapshot_ahead.position.index || !membership_usable(core, received)) {
+
+    const bool is_newest =
+        position.index > core->snapshot.position.index && position.index > core->snapshot_ahead.position.index;
+    if (core->poisoned || !is_newest || !membership_usable(core, received)) {
         core->ignored++;
         return DGRAFT_OK;
     }
 
-    const enum agreement agreement = dgraft_core_agreement(core, position);
+    /* A leader's log holds all committed entries, and these never differ between nodes [§3.6.3]. */
     const bool leads = core->role == DGRAFT_ROLE_LEADER;
-    const bool unknown = agreement == AGREEMENT_UNKNOWN;
-    const bool holds = agreement == AGREEMENT_SAME || (leads && unknown);
+    enum agreement agreement = dgraft_core_agreement(core, position);
+    if (leads && agreement == AGREEMENT_UNKNOWN) {
+        agreement = AGREEMENT_SAME;
+    }
+    const bool holds = agreement == AGREEMENT_SAME;
     if (!holds && (position.index <= core->commit || leads)) {
-        /* A leader's log holds all committed entries, and these never differ between nodes. */
         dgraft_core_contradicted(step, core->leader, position);
         return DGRAFT_OK;
     }
 
-    const bool mends =
-        core->repairing && (!holds || core->damage_count == 0 || position.index >= core->damage[0].damage.first);
-    if (mends || (unknown && !leads)) {
-        dgraft_core_repair_snapshot(core); /* the next START finds it, and whether the log continues */
+    if (needs_reopen(core, position, agreement)) {
+        dgraft_core_repair_snapshot(core);
         return DGRAFT_OK;
     }
-    if (!holds) {
-        install(step, received);
+    if (holds) {
+        adopt_snapshot(step, &received->snapshot);
     } else {
-        core->snapshot_ahead = received->snapshot;
-        if (core->role != DGRAFT_ROLE_LEADER) {
-            core->commit = dgraft_core_max(core->commit, position.index);
-        }
-        step->consider_compact = true;
+        install(step, received);
     }
 
     core->verified = dgraft_core_max(core->verified, position.index);

@@ -11,9 +11,16 @@ bool dgraft_core_chunk_valid(const struct dgraft_message *message)
 {
     const struct dgraft_snapshot_chunk *chunk = &message->u.snapshot_chunk;
     const struct dgraft_position position = chunk->snapshot.position;
-    return position.index != 0 && position.term != 0 && position.term <= message->term &&
-           position.index <= UINT64_MAX / 2 && chunk->bytes != 0 && chunk->bytes <= DGRAFT_SNAPSHOT_CHUNK_MAX &&
-           chunk->offset < chunk->snapshot.size && chunk->bytes <= chunk->snapshot.size - chunk->offset;
+    if (position.index == 0 || position.index > UINT64_MAX / 2) {
+        return false; /* the log begins at 1, and needs room for the indexes after the snapshot */
+    }
+    if (position.term == 0 || position.term > message->term) {
+        return false; /* no node has an entry of a later term than its own */
+    }
+    if (chunk->bytes == 0 || chunk->bytes > DGRAFT_SNAPSHOT_CHUNK_MAX) {
+        return false;
+    }
+    return chunk->offset < chunk->snapshot.size && chunk->bytes <= chunk->snapshot.size - chunk->offset;
 }
 
 static void ack(struct dgraft_core *core, const struct dgraft_snapshot *snapshot, uint64_t offset)
@@ -33,15 +40,23 @@ void dgraft_core_snapshot_reply(struct step *step)
 }
 
 /* Returns whether a chunk of another snapshot should replace the one being received. A late chunk of an older snapshot
- * from the same leader must not discard the newer one; one from a new leader must, even if it is older. The leader may
- * replace a damaged snapshot by another one at the same index: only a later round shows which one it sends now. If
- * nothing is stored, because the last snapshot was damaged, any other is accepted. */
+ * from the same leader must not discard the newer one. */
 static bool replaces(const struct dgraft_core *core, const struct dgraft_message *message)
 {
     const struct dgraft_snapshot_chunk *chunk = &message->u.snapshot_chunk;
-    return core->chunk_writes == 0 &&
-           (core->received_next == 0 || message->term > core->receiving_term ||
-            chunk->snapshot.position.index > core->receiving.position.index || chunk->round > core->receiving_round);
+    if (core->chunk_writes != 0) {
+        return false; /* the host is still storing chunks of the other one */
+    }
+    if (core->received_next == 0) {
+        return true; /* nothing is stored, for example because the last snapshot was damaged */
+    }
+    if (message->term > core->receiving_term) {
+        return true; /* a new leader has only its own snapshot, even if that is older */
+    }
+
+    /* The leader may replace a damaged snapshot by another one at the same index. Only a later round shows which one it
+     * sends now. */
+    return chunk->snapshot.position.index > core->receiving.position.index || chunk->round > core->receiving_round;
 }
 
 void dgraft_core_receiving_begin(struct dgraft_core *core, const struct dgraft_snapshot *snapshot)
@@ -58,7 +73,7 @@ void dgraft_core_chunk_write(struct step *step, const struct dgraft_snapshot_chu
 {
     struct dgraft_core *core = step->core;
     if (chunk->offset != core->received_next || core->chunk_writes == DGRAFT_CORE_CHUNKS) {
-        ack(core, &core->receiving, core->received); /* the chunk is a copy, or one before it was lost */
+        ack(core, &core->receiving, core->received); /* a copy, a chunk after a lost one, or the disk is behind */
         return;
     }
     dgraft_core_emit(step, DGRAFT_ACTION_SNAPSHOT_STORE)->u.snapshot_store = (struct dgraft_action_snapshot_store){
@@ -84,12 +99,14 @@ static void chunk_take(struct step *step, const struct dgraft_message *message)
         dgraft_core_receiving_begin(core, snapshot);
     }
 
+    /* Each leader counts its rounds anew. */
     const uint64_t before = core->receiving_term == message->term ? core->receiving_round : 0;
     core->receiving_term = message->term;
     core->receiving_round = dgraft_core_max(before, chunk->round);
     dgraft_core_chunk_write(step, chunk);
 }
 
+/* Tells an older leader of the newer term, once that is durable (rule C4). */
 static void refuse_old_chunk(struct step *step, const struct dgraft_message *message)
 {
     if (!dgraft_core_state_durable(step->core)) {
@@ -110,6 +127,7 @@ void dgraft_core_recv_snapshot_chunk(struct step *step, const struct dgraft_mess
         return;
     }
 
+    /* A term has one leader at most [§3.4]. */
     const bool second_leader = message->term == core->term && core->leader != 0 && core->leader != message->from;
     if (second_leader || !dgraft_core_chunk_valid(message)) {
         core->ignored++;
@@ -117,7 +135,9 @@ void dgraft_core_recv_snapshot_chunk(struct step *step, const struct dgraft_mess
     }
 
     dgraft_core_hear_leader(step, message, message->u.snapshot_chunk.round);
-    core->donor = 0;
+    core->donor = 0; /* a leader sends all that is needed (snapshot_donor.c) */
+
+    /* The snapshot is of use if it has entries that are not committed here, or that are damaged. */
     const bool mends = core->damage_count > 0 && position.index >= core->damage[0].damage.first;
     if (position.index > core->commit || mends) {
         chunk_take(step, message);
@@ -150,7 +170,9 @@ enum dgraft_status dgraft_core_snapshot_stored(struct step *step)
     } else if (!dgraft_snapshot_equal(&stored->snapshot, &core->receiving)) {
         return DGRAFT_OK; /* the snapshot was discarded meanwhile */
     } else {
-        core->chunk_writes -= core->chunk_writes > 0 ? 1 : 0;
+        if (core->chunk_writes > 0) {
+            core->chunk_writes--;
+        }
         ack(core, &core->receiving, stored->offset);
     }
 

@@ -24,6 +24,10 @@
  *     it. */
 #include "parts.h"
 
+/* A donor that has been silent for so many election timeouts is given up. It was asked four times in each, so that is
+ * no chance loss, and changing donors discards what was received. */
+#define DONOR_SILENT_TIMEOUTS 4u
+
 /* If any node can lead, one is elected within two election timeouts. */
 static bool leaderless(const struct dgraft_core *core)
 {
@@ -57,12 +61,35 @@ void dgraft_core_snapshot_go_on(struct step *step, const struct dgraft_message *
     struct dgraft_core *core = step->core;
     const struct dgraft_snapshot_ack *ack = &message->u.snapshot_ack;
     const bool same = dgraft_snapshot_equal(&ack->snapshot, &core->snapshot);
-    if (!leaderless(core) || !dgraft_core_state_durable(core) || core->snapshot.size == 0 ||
-        (same && ack->offset >= core->snapshot.size)) {
+    const bool may_donate = leaderless(core) && dgraft_core_state_durable(core) && core->snapshot.size != 0;
+    const bool is_complete = same && ack->offset >= core->snapshot.size;
+    if (!may_donate || is_complete) {
         core->ignored++;
         return;
     }
     donate(step, message->from, same ? ack->offset : 0); /* a newer snapshot has replaced it */
+}
+
+static bool accepts_donation(const struct dgraft_core *core, const struct dgraft_message *message)
+{
+    const struct dgraft_snapshot_chunk *chunk = &message->u.snapshot_chunk;
+    const dgraft_index index = chunk->snapshot.position.index;
+    if (core->damage_count == 0 || index < core->damage[0].damage.first) {
+        return false; /* it repairs nothing */
+    }
+    if (!leaderless(core)) {
+        return false; /* a leader sends what is needed by itself */
+    }
+    if (core->donor != 0 && core->donor != message->from) {
+        return false; /* two snapshots would replace each other's parts */
+    }
+    if (dgraft_snapshot_equal(&chunk->snapshot, &core->receiving)) {
+        return true;
+    }
+
+    /* Another snapshot begins with its first part, once the host has stored the parts of the last one. */
+    const bool is_late = core->donor == message->from && index < core->receiving.position.index;
+    return !is_late && chunk->offset == 0 && core->chunk_writes == 0;
 }
 
 void dgraft_core_recv_donor_chunk(struct step *step, const struct dgraft_message *message)
@@ -70,12 +97,7 @@ void dgraft_core_recv_donor_chunk(struct step *step, const struct dgraft_message
     struct dgraft_core *core = step->core;
     const struct dgraft_snapshot *snapshot = &message->u.snapshot_chunk.snapshot;
     const uint64_t offset = message->u.snapshot_chunk.offset;
-    const dgraft_index index = snapshot->position.index;
-    const bool goes_on = dgraft_snapshot_equal(snapshot, &core->receiving);
-    const bool older = core->donor == message->from && index < core->receiving.position.index;
-    if (core->damage_count == 0 || index < core->damage[0].damage.first || !leaderless(core) ||
-        (core->donor != 0 && core->donor != message->from) ||
-        (!goes_on && (older || core->chunk_writes > 0 || offset != 0))) {
+    if (!accepts_donation(core, message)) {
         core->ignored++;
         return;
     }
@@ -87,7 +109,7 @@ void dgraft_core_recv_donor_chunk(struct step *step, const struct dgraft_message
     core->donor_heard_ns = core->now_ns;
     core->fetch_at_ns = dgraft_core_after(core, dgraft_core_resend_interval(core));
     core->damage[core->fetch_nth].compacted |= dgraft_node_set_of(message->from);
-    if (!goes_on) {
+    if (!dgraft_snapshot_equal(snapshot, &core->receiving)) {
         dgraft_core_receiving_begin(core, snapshot);
     }
 
@@ -100,12 +122,12 @@ void dgraft_core_recv_donor_chunk(struct step *step, const struct dgraft_message
 
 void dgraft_core_donor_watch(struct dgraft_core *core)
 {
-    const bool silent = core->now_ns - core->donor_heard_ns >= 4 * core->config.election_timeout_ns;
+    const bool silent = core->now_ns - core->donor_heard_ns >= DONOR_SILENT_TIMEOUTS * core->config.election_timeout_ns;
     if (silent || !leaderless(core)) {
         core->donor = 0;
     }
     if (core->donor != 0 && core->slot_of[core->donor] != 0) {
-        core->fetch_slot = core->slot_of[core->donor] - 1u;
+        core->fetch_slot = core->slot_of[core->donor] - 1u; /* a FETCH to the donor repeats a lost part */
     }
 }
 

@@ -9,6 +9,7 @@
 
 #define REMINDER_BYTES 512u /* fits into any datagram */
 
+/* A peer with damaged entries may also want the snapshot, although it has acknowledged later ones (recv_fetch.c). */
 bool dgraft_core_needs_snapshot(const struct dgraft_core *core, const struct peer *peer)
 {
     return peer->next <= core->compacted.index || (peer->snapshot_wanted && core->snapshot.position.index != 0);
@@ -71,7 +72,7 @@ void dgraft_core_snapshots_send(struct step *step)
             continue;
         }
         if (peer->snapshot_index != core->snapshot.position.index || peer->snapshot_digest != core->snapshot.digest) {
-            begin(core, peer);
+            begin(core, peer); /* it was sent none yet, or one that a newer snapshot has replaced */
         }
         look_again(step, peer);
         const uint64_t chunk = core->config.snapshot_chunk_bytes;
@@ -93,17 +94,22 @@ void dgraft_core_recv_snapshot_ack(struct step *step, struct peer *peer, const s
     if (!dgraft_core_answer_counts(step, peer, message, ack->round)) {
         return;
     }
-    if (!dgraft_core_needs_snapshot(core, peer) || !dgraft_snapshot_equal(&ack->snapshot, &core->snapshot) ||
-        peer->snapshot_index != core->snapshot.position.index || ack->offset > core->snapshot.size) {
-        core->ignored++;
+
+    const bool is_being_sent =
+        dgraft_core_needs_snapshot(core, peer) && peer->snapshot_index == core->snapshot.position.index;
+    const bool is_about_it =
+        dgraft_snapshot_equal(&ack->snapshot, &core->snapshot) && ack->offset <= core->snapshot.size;
+    if (!is_being_sent || !is_about_it) {
+        core->ignored++; /* the transfer has ended, or a newer snapshot has replaced that one */
         return;
     }
+
     if (ack->offset > peer->snapshot_acked) {
         peer->snapshot_acked = ack->offset;
         peer->snapshot_sent = dgraft_core_max(peer->snapshot_sent, ack->offset);
         peer->snapshot_slow = false;
     } else if (ack->offset < peer->snapshot_acked && ack->round > peer->snapshot_round) {
-        peer->snapshot_acked = ack->offset;
+        peer->snapshot_acked = ack->offset; /* the follower has lost chunks, or has found them damaged */
         peer->snapshot_sent = ack->offset;
         peer->snapshot_slow = true;
     } else {
