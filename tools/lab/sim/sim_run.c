@@ -212,6 +212,14 @@ bool sim_go_on(struct sim_run *run, uint64_t until_ns)
     return true;
 }
 
+void sim_plan_event(struct sim_run *run, struct sim_queue *queue, const struct sim_planned *planned)
+{
+    if (!dgraft_sim_queue_push(queue, planned)) {
+        free(planned->data);
+        sim_check_fail(&run->check, "out of memory");
+    }
+}
+
 bool sim_next_event(struct sim_run *run, struct sim_queue *queue, uint64_t until_ns, struct sim_planned *planned)
 {
     if (sim_is_at_last_step(run) || sim_check_broken(&run->check) || queue->count == 0 ||

@@ -448,6 +448,8 @@ bool sim_go_on(struct sim_run *run, uint64_t until_ns);
 /* For an act with a queue of its own: takes its next event up to this time. Returns false if there is none, after a
  * finding, and at the last step. */
 bool sim_next_event(struct sim_run *run, struct sim_queue *queue, uint64_t until_ns, struct sim_planned *planned);
+/* Adds an event to such a queue. Its `data` is transferred. */
+void sim_plan_event(struct sim_run *run, struct sim_queue *queue, const struct sim_planned *planned);
 
 static inline bool sim_is_at_last_step(const struct sim_run *run)
 {

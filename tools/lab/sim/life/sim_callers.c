@@ -22,13 +22,13 @@
 static void upgrade_cluster(void *context)
 {
     const struct sim_life_member *member = context;
-    (void)dgraft_replica_upgrade(member->process.replica, 2, NULL, 1000);
+    (void)dgraft_replica_upgrade(member->host.process.replica, 2, NULL, 1000);
 }
 
 static void take_leadership(void *context)
 {
     const struct sim_life_member *member = context;
-    (void)dgraft_replica_transfer(member->process.replica, member->id, NULL, 1000);
+    (void)dgraft_replica_transfer(member->host.process.replica, member->id, NULL, 1000);
 }
 
 static void restart_with_other_callbacks(struct sim_life_member *member)
@@ -48,9 +48,9 @@ void sim_callers_operate(struct sim_life_world *world)
     if (kind < 4) {
         sim_callers_reopen(&callers->clients[sim_random_below(world->random, SIM_CALLERS_COUNT)]);
     } else if (kind < 6 && callers->may_upgrade) {
-        dgraft_sim_task_start(&member->process.task, upgrade_cluster, member);
+        dgraft_sim_task_start(&member->host.process.task, upgrade_cluster, member);
     } else if (kind >= 6 && kind < 9) {
-        dgraft_sim_task_start(&member->process.task, take_leadership, member);
+        dgraft_sim_task_start(&member->host.process.task, take_leadership, member);
     } else if (kind >= 9 && kind < 12 && callers->may_lack) {
         restart_with_other_callbacks(member);
     }
@@ -63,7 +63,7 @@ struct sim_life_member *sim_callers_find_leader(struct sim_life_world *world)
     dgraft_term newest = 0;
     for (struct sim_life_member *member = &world->members[1]; member <= &world->members[world->size]; member++) {
         const dgraft_term term =
-            member->process.replica != NULL ? dgraft_driver_leadership(member->process.driver).own_term : 0;
+            member->host.process.replica != NULL ? dgraft_driver_leadership(member->host.process.driver).own_term : 0;
         if (term > newest) {
             newest = term;
             leader = member;
@@ -131,7 +131,7 @@ void sim_callers_send_openings(struct sim_life_world *world, dgraft_node_id lead
     struct dgraft_transport *transport = world->fetch.transport;
     char address[SIM_LIFE_TEXT_BYTES];
 
-    sim_life_address(leader, address);
+    sim_host_address(leader, address);
     for (uint32_t i = 0; i < CROWD_BURST; i++) {
         uint8_t head[DGRAFT_FRAME_HEAD_MAX];
         size_t padding = 0;
@@ -171,7 +171,7 @@ static void wake_callers_at_risk(struct sim_life_world *world, const struct sess
 const struct sessions *sim_callers_sessions_of(const struct sim_life_member *member)
 {
     dgraft_index applied = 0;
-    return dgraft_driver_sessions(member->process.driver, &applied);
+    return dgraft_driver_sessions(member->host.process.driver, &applied);
 }
 
 /* I-CALL-CROWD. A member that is killed leaves its session open, so all of these must outlast the crowd. */
@@ -204,7 +204,7 @@ static bool survives_crowd(struct sim_life_world *world)
     sim_life_begin_faults(world);
     while (sent < CROWD_OPENINGS + CROWD_OPENINGS / 2 && world->now_ns < until_ns) {
         const struct sim_life_member *leader = sim_callers_find_leader(world);
-        if (leader != NULL && !dgraft_driver_leadership(leader->process.driver).is_behind) {
+        if (leader != NULL && !dgraft_driver_leadership(leader->host.process.driver).is_behind) {
             if (own_count == 0) {
                 own_count =
                     dgraft_sessions_list(sim_callers_sessions_of(leader), FORWARD_SESSION_NS, UINT64_MAX, own, 64);

@@ -79,7 +79,7 @@ static bool is_silent(const struct balancer *balancer)
 static bool member_runs(const struct balancer *balancer)
 {
     const struct sim_life_member *member = &balancer->client->world->members[balancer->client->balanced_to];
-    return member->process.replica != NULL && member->starts == balancer->starts;
+    return member->host.process.replica != NULL && member->host.starts == balancer->starts;
 }
 
 /* Returns false if the link ends, because its member has. */
@@ -92,7 +92,7 @@ static bool ensure_link(struct balancer *balancer)
 
     if (balancer->link == NULL) {
         client->balanced_to = choose_member(client);
-        balancer->starts = client->world->members[client->balanced_to].starts;
+        balancer->starts = client->world->members[client->balanced_to].host.starts;
     }
     return ensure_socket(client, &balancer->link) && member_runs(balancer);
 }
@@ -144,7 +144,7 @@ static enum dgraft_status send_to_member(struct dgraft_transport *transport, con
 
     struct dgraft_outgoing forwarded = *outgoing;
     char member[SIM_LIFE_TEXT_BYTES];
-    sim_life_address(receiver, member);
+    sim_host_address(receiver, member);
     dgraft_memory_address(member, &forwarded.address);
     return (*socket)->ops->send(*socket, &forwarded);
 }

@@ -43,7 +43,7 @@ void sim_callers_spend_time(struct sim_life_member *member, const uint8_t *quest
         return;
     }
     struct asker *asker = &overload->askers[dgraft_get_u32(question + ASKER_AT)];
-    const uint64_t done_ns = member->process.busy_until_ns = sim_life_clock_ns(member) + QUERY_NS;
+    const uint64_t done_ns = member->host.process.busy_until_ns = sim_host_clock_ns(&member->host) + QUERY_NS;
     if (asker->sequence == dgraft_get_u64(question + SEQUENCE_AT) && !asker->is_answered && done_ns < asker->until_ns) {
         asker->is_answered = true;
         asker->until_ns = done_ns;
@@ -72,7 +72,7 @@ static void send_question(struct sim_life_world *world, uint32_t index)
     const size_t head_bytes = dgraft_frame_encode_request(&(struct dgraft_frame_header){0}, &request, head, &padding);
     const struct iovec pieces[2] = {{head, head_bytes}, {payload, sizeof payload}};
     struct dgraft_outgoing outgoing = {.pieces = pieces, .piece_count = 2};
-    sim_life_address(overload->leader->id, address);
+    sim_host_address(overload->leader->id, address);
     dgraft_memory_address(address, &outgoing.address);
     (void)transport->ops->send(transport, &outgoing);
     transport->ops->flush(transport);
@@ -112,7 +112,7 @@ static bool run_askers(struct sim_life_world *world, uint32_t count, uint64_t du
 
 static dgraft_term own_term_of(const struct sim_life_member *member)
 {
-    return member->process.replica != NULL ? dgraft_driver_leadership(member->process.driver).own_term : 0;
+    return member->host.process.replica != NULL ? dgraft_driver_leadership(member->host.process.driver).own_term : 0;
 }
 
 /* The askers do not search, so nothing is judged if a transfer from the time of the faults replaces their leader. */

@@ -1,8 +1,8 @@
 /* One lost datagram, and the eviction of idle and paused callers: L-CALL-LOSS, L-CALL-IDLE, and I-ONCE for the rule of
  * CALLER_PROMPT_NS and CALLER_EVICT_AFTER_NS (sim_callers.h).
  *
- * The cluster is calm, and the callers make only the calls that a scene asks for. A transfer from the time of the faults
- * may still replace the leader, and then the L rules are not judged. */
+ * The cluster is calm, and the callers make only the calls that a scene asks for. A transfer from the time of the
+ * faults may still replace the leader, and then the L rules are not judged. */
 #include "sim_callers.h"
 
 #include "callers.h"
@@ -80,7 +80,7 @@ bool sim_callers_intercept(struct sim_life_world *world, const struct dgraft_add
 static dgraft_term leader_term(struct sim_life_world *world)
 {
     const struct sim_life_member *leader = sim_callers_find_leader(world);
-    return leader != NULL ? dgraft_driver_leadership(leader->process.driver).own_term : 0;
+    return leader != NULL ? dgraft_driver_leadership(leader->host.process.driver).own_term : 0;
 }
 
 static bool is_calm(struct sim_life_world *world)

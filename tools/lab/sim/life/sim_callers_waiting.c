@@ -81,8 +81,8 @@ bool sim_callers_watch_waiters(struct sim_life_world *world, const struct sim_li
     struct sim_callers *callers = world->callers;
     dgraft_term term = 0;
     bool is_behind = false;
-    if (leader != NULL && leader->process.replica != NULL) {
-        const struct driver_leadership leadership = dgraft_driver_leadership(leader->process.driver);
+    if (leader != NULL && leader->host.process.replica != NULL) {
+        const struct driver_leadership leadership = dgraft_driver_leadership(leader->host.process.driver);
         term = leadership.own_term;
         is_behind = leadership.is_behind;
     }

@@ -1,5 +1,5 @@
-/* What a seed draws for the act "life", and what its operator does in turn (sim_life.h). Each step meets faults, and ends
- * when the cluster has recovered from them. */
+/* What a seed draws for the act "life", and what its operator does in turn (sim_life.h). Each step meets faults, and
+ * ends when the cluster has recovered from them. */
 #include "sim_life.h"
 
 #include "sim_callers.h"
@@ -38,8 +38,8 @@ static void add_member(void *context)
     struct sim_life_world *world = member->world;
     const dgraft_node_id id = world->adding;
     char address[SIM_LIFE_TEXT_BYTES];
-    sim_life_address(id, address);
-    if (dgraft_replica_add_member(member->process.replica, id, address, NULL, 1000) == DGRAFT_REPLICA_DONE &&
+    sim_host_address(id, address);
+    if (dgraft_replica_add_member(member->host.process.replica, id, address, NULL, 1000) == DGRAFT_REPLICA_DONE &&
         !sim_life_is_dead(member) && world->adding == id) {
         sim_life_note(&world->members[id], SIM_COUNT_LIFE_ADDED);
         world->adding = 0;
@@ -56,7 +56,7 @@ static bool operate(struct sim_life_world *world, uint64_t duration_ns)
         } else if (world->adding == 0) {
             sim_life_back_up(world);
         } else if (member != NULL && member->id != world->adding) {
-            dgraft_sim_task_start(&member->process.task, add_member, member);
+            dgraft_sim_task_start(&member->host.process.task, add_member, member);
             sim_life_wake(member);
         }
         if (!sim_life_wait(world, POLL_NS)) {
@@ -71,11 +71,11 @@ static const char *find_lack(const struct sim_life_member *member, uint32_t comm
 {
     const struct sim_life_world *world = member->world;
     struct dgraft_driver_status status;
-    if (member->process.replica == NULL) {
+    if (member->host.process.replica == NULL) {
         return "is not open";
     }
 
-    dgraft_driver_status(member->process.driver, &status);
+    dgraft_driver_status(member->host.process.driver, &status);
     const struct dgraft_membership *members = &status.core.membership;
     if (!status.healthy) {
         return "is not healthy";

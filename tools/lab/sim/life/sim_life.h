@@ -1,12 +1,12 @@
-/* The act "life": a cluster of replicas from its first day to its worst. Members begin without a directory, and are opened,
- * backed up and restored by the code that users run, on a simulated system (node_system.h). The power may fail, a disk
- * fill up, or a datagram get lost at any point.
+/* The act "life": a cluster of replicas from its first day to its worst. Members begin without a directory, and are
+ * opened, backed up and restored by the code that users run, on a simulated system (node_system.h). The power may fail,
+ * a disk fill up, or a datagram get lost at any point.
  *
  * It runs after the other acts, on a cluster of its own. The loop's threads, UDP, keys and name lookups are left out.
  *
  *   sim_life.c          what a seed draws, and what the operator does in turn
  *   sim_life_world.c    events, the network and the faults
- *   sim_life_system.c   the system that the library is given
+ *   sim_life_system.c   the disk and the time of day of a member's host (sim_host.h)
  *   sim_life_member.c   a member's process
  *   sim_life_program.c  the program, and its commands
  *   sim_life_backup.c   backups, by a call and over the network
@@ -24,19 +24,15 @@
 #ifndef SIM_LIFE_H
 #define SIM_LIFE_H
 
-#include "min_max.h"
 #include "replica_state.h"
-#include "sim_run.h"
-#include "sim_sockets.h"
-#include "sim_task.h"
+#include "sim_host.h"
 
-#define SIM_LIFE_MEMBERS_MAX    4u
-#define SIM_LIFE_OPERATOR       7u /* its host */
-#define SIM_LIFE_COMMANDS_MAX   4000u
-#define SIM_LIFE_PADDING_MAX    6000u
-#define SIM_LIFE_FIRST_START_MS 3000u
-#define SIM_LIFE_BACKUP_BYTES   65536u /* at most */
-#define SIM_LIFE_TEXT_BYTES     128u   /* for an address, a directory or a list of members */
+#define SIM_LIFE_MEMBERS_MAX  4u
+#define SIM_LIFE_OPERATOR     7u /* its host */
+#define SIM_LIFE_COMMANDS_MAX 4000u
+#define SIM_LIFE_PADDING_MAX  6000u
+#define SIM_LIFE_BACKUP_BYTES 65536u /* at most */
+#define SIM_LIFE_TEXT_BYTES   128u   /* for an address, a directory or a list of members */
 
 /* The state. `save` writes it without the unused numbers. */
 struct sim_life_data {
@@ -81,27 +77,10 @@ struct sim_life_fetch {
     struct sim_life_backup backup;
 };
 
-/* What ends with a member's process. */
-struct sim_life_process {
-    bool runs;
-    struct dgraft_replica *replica; /* NULL until it is open */
-    struct dgraft_driver *driver;   /* NULL until its node is open */
-    struct sim_task task;           /* the open, a restore, or a call of the operator */
-    uint64_t resume_ns;
-    uint64_t skipped_ns;    /* by the waits of a process whose power has failed */
-    uint64_t busy_until_ns; /* a slow callback has moved its clock there, and it has no turn before */
-    int is_cancelled;
-    uint64_t turn_ns;
-    uint64_t spare_ns;
-    bool is_performing;
-    bool is_working;
-    uint32_t ports; /* that the system has assigned */
-};
-
 struct sim_life_member {
+    struct sim_host host;
     struct sim_life_world *world;
     dgraft_node_id id;
-    struct node_system system;
     struct sim_disk *disk;
     struct dgraft_fs_ops disk_ops;
     int (*remove_file)(struct dgraft_fs *fs, const char *path); /* the disk's own `unlink` */
@@ -113,9 +92,7 @@ struct sim_life_member {
     bool is_from_state;          /* it was restored from its state, and has synced no commit since */
     bool says_lost;              /* it has the option `directory_lost` */
     struct restoring *restoring; /* NULL unless it is being restored */
-    uint64_t starts;
-    struct dgraft_why why; /* of its last start or restore */
-    struct sim_life_process process;
+    struct dgraft_why why;       /* of its last start or restore */
     struct sim_life_state state;
     struct sim_life_state committed; /* these two only for a state on a disk */
     struct sim_life_state synced;
@@ -168,11 +145,7 @@ struct sim_life_world {
 };
 
 enum sim_life_event {
-    SIM_LIFE_ARRIVE = 1,
-    SIM_LIFE_RESUME,
-    SIM_LIFE_TURN,
-    SIM_LIFE_PERFORM,
-    SIM_LIFE_WORK,
+    SIM_LIFE_ARRIVE = SIM_HOST_EVENTS,
     SIM_LIFE_START,
     SIM_LIFE_CALL,
     SIM_LIFE_FAULT,
@@ -183,12 +156,6 @@ enum sim_life_event {
 static inline bool sim_life_is_dead(const struct sim_life_member *member)
 {
     return member->disk->crashed;
-}
-
-static inline uint64_t sim_life_clock_ns(const struct sim_life_member *member)
-{
-    const uint64_t now_ns = member->world->now_ns + member->process.skipped_ns;
-    return dgraft_max(now_ns, member->process.busy_until_ns);
 }
 
 /* Returns the member's time of day at this time of the world. */
@@ -223,7 +190,6 @@ __attribute__((format(printf, 3, 4))) bool sim_life_fail(const struct sim_life_m
                                                          const char *format, ...);
 
 /* sim_life_system.c */
-void sim_life_address(dgraft_node_id id, char text[SIM_LIFE_TEXT_BYTES]);
 /* Replaces the member's disk by this one, which is transferred. Returns false if it is NULL. */
 bool sim_life_mount(struct sim_life_member *member, struct sim_disk *disk);
 /* Updates the free bytes of its disk. */
@@ -236,8 +202,7 @@ void sim_life_start(struct sim_life_member *member);
 void sim_life_crash(struct sim_life_member *member, enum sim_crash how);
 /* Has the member look at what has arrived, or was asked of it. */
 void sim_life_wake(struct sim_life_member *member);
-/* Runs a RESUME, TURN, PERFORM or WORK. */
-void sim_life_step(struct sim_life_member *member, enum sim_life_event event);
+void sim_life_step(struct sim_life_member *member, enum sim_host_event event);
 /* Returns a member that is open, and has no task; NULL: the one that was drawn is not. */
 struct sim_life_member *sim_life_draw_idle(struct sim_life_world *world);
 

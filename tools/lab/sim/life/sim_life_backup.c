@@ -39,7 +39,7 @@ static void write_backup(void *context)
     }
 
     const bool is_filled =
-        dgraft_fill_backup(member->process.replica, file, BACKUP_PATH, world->now_ns + BACKUP_NS, &result);
+        dgraft_fill_backup(member->host.process.replica, file, BACKUP_PATH, world->now_ns + BACKUP_NS, &result);
     (void)fs->ops->close(fs, file);
     if (!is_filled || sim_life_is_dead(member)) {
         sim_trace_line(&world->run->trace, member->id, "life: makes no backup: %s", result.why);
@@ -77,7 +77,7 @@ static void send_request(struct sim_life_fetch *fetch, uint32_t step)
     memcpy(bytes + head, payload, sizeof payload);
     const struct iovec piece = {bytes, head + sizeof payload};
     struct dgraft_outgoing outgoing = {.class_ = DGRAFT_SEND_ONE_WAY, .pieces = &piece, .piece_count = 1};
-    sim_life_address(fetch->from, address);
+    sim_host_address(fetch->from, address);
     dgraft_memory_address(address, &outgoing.address);
     (void)fetch->transport->ops->send(fetch->transport, &outgoing);
 }
@@ -163,7 +163,7 @@ void sim_life_back_up(struct sim_life_world *world)
         return;
     } else if (sim_random_chance(world->random, SIM_PERCENT(40))) {
         sim_life_strike(member, 30);
-        dgraft_sim_task_start(&member->process.task, write_backup, member);
+        dgraft_sim_task_start(&member->host.process.task, write_backup, member);
         sim_life_wake(member);
     } else {
         *fetch = (struct sim_life_fetch){

@@ -1,5 +1,5 @@
-/* The process of a member of the act "life": it is opened as a program does, and the simulator stands in for the threads of
- * its node (sim_life.h). */
+/* The process of a member of the act "life": it is opened as a program does, and the simulator stands in for the
+ * threads of its node (sim_life.h). */
 #include "min_max.h"
 #include "sim_life.h"
 
@@ -9,7 +9,7 @@ static void check_cluster(struct sim_life_member *member)
 {
     struct sim_life_world *world = member->world;
     struct dgraft_driver_status status;
-    dgraft_driver_status(member->process.driver, &status);
+    dgraft_driver_status(member->host.process.driver, &status);
     if (world->cluster != 0 && status.identity.cluster != world->cluster) {
         sim_life_fail(member, "I-ONE", "has begun another cluster");
     } else if (member->has_lost_disk && !member->says_lost) {
@@ -33,7 +33,7 @@ static void check_refusal(struct sim_life_member *member, uint64_t began_ns)
         sim_life_empty_state(member); /* a power failure has brought its old bookmark back */
     } else if (member->disk->full_seen != 0) {
         sim_life_note(member, SIM_COUNT_LIFE_START_FULL);
-    } else if (world->now_ns - began_ns < SIM_LIFE_FIRST_START_MS * NS_PER_MS) {
+    } else if (world->now_ns - began_ns < SIM_HOST_FIRST_START_MS * NS_PER_MS) {
         sim_life_fail(member, "L-OPEN", "does not open: %s", member->why.text);
     }
 }
@@ -41,13 +41,13 @@ static void check_refusal(struct sim_life_member *member, uint64_t began_ns)
 static void open_replica(void *context)
 {
     struct sim_life_member *member = context;
-    struct sim_life_process *process = &member->process;
+    struct sim_process *process = &member->host.process;
     char list[SIM_LIFE_TEXT_BYTES];
     const uint64_t began_ns = member->world->now_ns;
     const struct dgraft_replica_options options = sim_life_program(member, list);
 
     process->replica =
-        dgraft_open_replica(&options, &(struct replica_private_options){.system = &member->system}, &member->why);
+        dgraft_open_replica(&options, &(struct replica_private_options){.system = &member->host.system}, &member->why);
     if (process->replica != NULL) {
         check_cluster(member);
         return;
@@ -61,30 +61,20 @@ static void open_replica(void *context)
 
 void sim_life_spawn(struct sim_life_member *member, void (*run)(void *member))
 {
-    member->starts++;
-    member->process = (struct sim_life_process){.runs = true, .turn_ns = UINT64_MAX};
+    sim_host_begin(&member->host);
     member->state = member->committed;
     member->disk->full_seen = 0;
     member->has_unset_clock = sim_random_chance(&member->world->clock_random, SIM_PERCENT(50));
     member->had_disk_limit = false;
     sim_life_measure(member);
-    dgraft_sim_task_start(&member->process.task, run, member);
-}
-
-static void plan_turn(struct sim_life_member *member, uint64_t at_ns)
-{
-    at_ns = dgraft_max(at_ns, member->process.busy_until_ns);
-    if (member->process.driver != NULL && at_ns < member->process.turn_ns) {
-        member->process.turn_ns = at_ns;
-        sim_life_later(member->world, at_ns - member->world->now_ns, SIM_LIFE_TURN, member->id);
-    }
+    dgraft_sim_task_start(&member->host.process.task, run, member);
 }
 
 /* Plans what the node's threads would do next. The process ends if it could not open its replica. */
 static void plan_steps(struct sim_life_member *member)
 {
     struct sim_life_world *world = member->world;
-    struct sim_life_process *process = &member->process;
+    struct sim_process *process = &member->host.process;
     if (process->replica == NULL && !process->task.is_under_way && !sim_life_is_dead(member)) {
         sim_life_crash(member, SIM_CRASH_PROCESS);
     }
@@ -92,23 +82,19 @@ static void plan_steps(struct sim_life_member *member)
         return;
     }
 
-    const bool looks_for_room = dgraft_driver_lacks_room(process->driver) && world->now_ns >= process->spare_ns;
-    if (!process->is_performing && (looks_for_room || dgraft_driver_write_ready(process->driver))) {
-        process->is_performing = true;
-        sim_life_later(world, sim_life_draw_ms(world, 1, 8), SIM_LIFE_PERFORM, member->id);
-    }
+    sim_host_plan_write(&member->host);
     if (!process->is_working && dgraft_driver_file_work_ready(process->driver)) {
         process->is_working = true;
-        sim_life_later(world, sim_life_draw_ms(world, 1, 20), SIM_LIFE_WORK, member->id);
+        sim_host_later(&member->host, sim_life_draw_ms(world, 1, 20), SIM_HOST_WORK);
     }
 
     const uint64_t at_ns = dgraft_driver_wake_at(process->driver);
-    plan_turn(member, at_ns > world->now_ns ? at_ns : world->now_ns + NS_PER_US);
+    sim_host_plan_turn(&member->host, at_ns > world->now_ns ? at_ns : world->now_ns + NS_PER_US);
 }
 
 void sim_life_start(struct sim_life_member *member)
 {
-    if (member->process.runs || member->listed == 0) {
+    if (member->host.process.runs || member->listed == 0) {
         return;
     }
     sim_trace_line(&member->world->run->trace, member->id, "life: starts with a list of %u", member->listed);
@@ -120,21 +106,13 @@ void sim_life_start(struct sim_life_member *member)
 void sim_life_crash(struct sim_life_member *member, enum sim_crash how)
 {
     struct sim_life_world *world = member->world;
-    struct sim_life_process *process = &member->process;
-    if (!process->runs) {
+    if (!member->host.process.runs) {
         return;
     }
 
     sim_trace_line(&world->run->trace, member->id, how == SIM_CRASH_POWER ? "life: loses power" : "life: ends");
     dgraft_sim_disk_power_off(member->disk);
-    if (process->task.is_under_way) {
-        dgraft_sim_task_resume(&process->task); /* it does not wait again */
-    }
-    if (process->replica != NULL) {
-        dgraft_abandon_replica(process->replica);
-    }
-
-    *process = (struct sim_life_process){.runs = false};
+    sim_host_end(&member->host);
     if (how == SIM_CRASH_POWER) {
         dgraft_sim_disk_power_on(member->disk);
         dgraft_sim_disk_drop_orphans(member->disk);
@@ -150,52 +128,40 @@ void sim_life_crash(struct sim_life_member *member, enum sim_crash how)
     sim_life_later(world, sim_life_draw_ms(world, 1, world->is_faulty ? 800 : 100), SIM_LIFE_START, member->id);
 }
 
-static void resume_task(struct sim_life_member *member)
-{
-    if (member->process.task.is_under_way) {
-        dgraft_sim_task_resume(&member->process.task);
-    }
-}
-
 void sim_life_wake(struct sim_life_member *member)
 {
-    if (member->process.runs && member->process.replica == NULL) {
-        resume_task(member);
+    if (member->host.process.runs && member->host.process.replica == NULL) {
+        sim_host_resume(&member->host);
         plan_steps(member);
     }
-    plan_turn(member, member->world->now_ns);
+    sim_host_plan_turn(&member->host, member->world->now_ns);
 }
 
-void sim_life_step(struct sim_life_member *member, enum sim_life_event event)
+void sim_life_step(struct sim_life_member *member, enum sim_host_event event)
 {
     struct sim_life_world *world = member->world;
-    struct sim_life_process *process = &member->process;
+    struct sim_process *process = &member->host.process;
     sim_life_measure(member);
-    if (event == SIM_LIFE_PERFORM) {
-        process->is_performing = false;
-        process->spare_ns = world->now_ns + 300 * NS_PER_MS;
-        dgraft_driver_perform(process->driver);
-        dgraft_driver_spare(process->driver);
-        (void)dgraft_driver_fill(process->driver);
-    } else if (event == SIM_LIFE_WORK) {
-        process->is_working = false;
-        (void)dgraft_driver_file_work(process->driver);
-    } else if (event == SIM_LIFE_TURN) {
+    if (event == SIM_HOST_PERFORM) {
+        sim_host_perform(&member->host);
+    } else if (event == SIM_HOST_WORK) {
+        sim_host_work(&member->host);
+    } else if (event == SIM_HOST_TURN) {
         process->turn_ns = UINT64_MAX;
         sim_turn(world->run, process->driver, world->now_ns, sim_life_wall_ns(member, world->now_ns));
     }
-    if (event == SIM_LIFE_TURN || event == SIM_LIFE_RESUME) {
-        resume_task(member);
+    if (event == SIM_HOST_TURN || event == SIM_HOST_RESUME) {
+        sim_host_resume(&member->host);
     }
 
     plan_steps(member);
-    if (event != SIM_LIFE_TURN) {
-        plan_turn(member, world->now_ns);
+    if (event != SIM_HOST_TURN) {
+        sim_host_plan_turn(&member->host, world->now_ns);
     }
 }
 
 struct sim_life_member *sim_life_draw_idle(struct sim_life_world *world)
 {
     struct sim_life_member *member = &world->members[sim_random_between(world->random, 1, world->size)];
-    return member->process.replica != NULL && !member->process.task.is_under_way ? member : NULL;
+    return member->host.process.replica != NULL && !member->host.process.task.is_under_way ? member : NULL;
 }

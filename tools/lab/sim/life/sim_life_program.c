@@ -1,5 +1,5 @@
-/* The program of the act "life" (sim_life.h). Its state is the list of its commands, in memory or on a disk. A command ends
- * with its number. */
+/* The program of the act "life" (sim_life.h). Its state is the list of its commands, in memory or on a disk. A command
+ * ends with its number. */
 #include "min_max.h"
 #include "sim_callers.h"
 
@@ -156,15 +156,15 @@ struct dgraft_replica_options sim_life_program(struct sim_life_member *member, c
                                              .load = load,
                                              .digest = digest,
                                              .log = log_line,
-                                             .first_start_ms = SIM_LIFE_FIRST_START_MS,
-                                             .cancel_start = &member->process.is_cancelled,
+                                             .first_start_ms = SIM_HOST_FIRST_START_MS,
+                                             .cancel_start = &member->host.process.is_cancelled,
                                              .directory_lost = member->says_lost,
                                              .keep_log_seconds = plan->keeps_log ? 3600 : 0};
     int used = 0;
 
     for (dgraft_node_id id = 1; id <= member->listed; id++) {
         char address[SIM_LIFE_TEXT_BYTES];
-        sim_life_address(id, address);
+        sim_host_address(id, address);
         used += snprintf(list + used, SIM_LIFE_TEXT_BYTES - (size_t)used, "%s%u=%.20s", id > 1 ? "," : "", id, address);
     }
 
@@ -210,13 +210,13 @@ void sim_life_submit(struct sim_life_world *world)
     uint8_t command[COMMAND_BYTES_MAX] = {0};
     const size_t size = dgraft_size_or_max(sim_random_between(world->random, 4, COMMAND_BYTES_MAX));
     const struct dgraft_replica_call options = {.done = take_end, .argument = member, .timeout_ms = 1000};
-    if (member->process.replica == NULL || world->submitted == SIM_LIFE_COMMANDS_MAX) {
+    if (member->host.process.replica == NULL || world->submitted == SIM_LIFE_COMMANDS_MAX) {
         return;
     }
 
     dgraft_put_u32(command + size - 4, ++world->submitted);
     const enum dgraft_replica_start start =
-        dgraft_replica_submit_async(member->process.replica, command, size, &options);
+        dgraft_replica_submit_async(member->host.process.replica, command, size, &options);
     if (start != DGRAFT_REPLICA_STARTED) {
         sim_life_fail(member, "L-OPEN", "refuses a call: %s", dgraft_replica_start_text(start));
     }

@@ -180,7 +180,8 @@ static void run_restore(void *context)
     struct restoring *restoring = member->restoring;
     char list[SIM_LIFE_TEXT_BYTES];
     const struct dgraft_replica_options options = sim_life_program(member, list);
-    restoring->is_restored = dgraft_restore_replica(&options, &restoring->source, &member->system, NULL, &member->why);
+    restoring->is_restored =
+        dgraft_restore_replica(&options, &restoring->source, &member->host.system, NULL, &member->why);
     sim_trace_line(
         &member->world->run->trace, member->id, "life: %s %s",
         restoring->is_restored ? "is restored" : "is not restored:", restoring->is_restored ? "" : member->why.text);
@@ -229,7 +230,7 @@ static enum restore_end restore_member(struct restoring *restoring, struct sim_l
     struct sim_life_world *world = restoring->world;
     enum restore_end end = try_restore(restoring, member);
     while (end == RESTORE_STRUCK) {
-        const bool is_made = dgraft_system_has_file(&member->system, world->directory, DGRAFT_STATE_FILE);
+        const bool is_made = dgraft_system_has_file(&member->host.system, world->directory, DGRAFT_STATE_FILE);
         if (is_made && member->disk->change_count == 0) {
             return RESTORE_MADE;
         }

@@ -1,71 +1,13 @@
-/* The system on which a member of the act "life" runs (sim_life.h). Member N has the address 10.0.0.N. */
+/* What the act "life" adds to a host's system: directories, a time of day, and a disk that fills up (sim_life.h). */
 #include "file_names.h"
 #include "min_max.h"
 #include "sim_life.h"
 
 #include <string.h>
-#include <tcp_address.h>
-
-#define INBOX_MAX     512u
-#define SEGMENT_BYTES 16384u
-
-void sim_life_address(dgraft_node_id id, char text[SIM_LIFE_TEXT_BYTES])
-{
-    (void)snprintf(text, SIM_LIFE_TEXT_BYTES, "10.0.0.%u:%u", id, SIM_MEMBER_PORT);
-}
-
-static dgraft_time_ns read_clock(void *context)
-{
-    return sim_life_clock_ns(context);
-}
 
 static uint64_t read_wall_clock(void *context)
 {
-    return sim_life_wall_ns(context, sim_life_clock_ns(context));
-}
-
-static bool draw_number(void *context, uint64_t *number)
-{
-    const struct sim_life_member *member = context;
-    *number = sim_random_next(member->world->random);
-    return true;
-}
-
-static enum dgraft_status open_socket(void *context, const struct dgraft_udp_options *options,
-                                      struct dgraft_transport **out, struct dgraft_why *why)
-{
-    struct sim_life_member *member = context;
-    char assigned[SIM_LIFE_TEXT_BYTES];
-    (void)snprintf(assigned, sizeof assigned, "10.0.0.%u:%u", member->id, 40000 + member->process.ports++);
-    const char *address = options->listen != NULL ? dgraft_after_scheme(options->listen, TCP_LISTEN_SCHEME) : assigned;
-    const enum dgraft_status status =
-        dgraft_memory_open(member->world->hub, address, SIM_SOCKET_DATAGRAM_BYTES, INBOX_MAX, out);
-    return dgraft_why_set(why, status, "%s", status == DGRAFT_OK ? "" : "the simulator cannot open a socket");
-}
-
-/* A process whose power has failed must end without any event, so its time passes at once. */
-static void await_event(void *context, dgraft_time_ns until_ns)
-{
-    struct sim_life_member *member = context;
-    struct sim_life_process *process = &member->process;
-    const dgraft_time_ns now_ns = read_clock(member);
-    if (sim_life_is_dead(member)) {
-        process->is_cancelled = 1;
-        process->skipped_ns += dgraft_sub_or_zero(until_ns, now_ns);
-        return;
-    }
-    if (process->resume_ns <= now_ns || until_ns < process->resume_ns) {
-        process->resume_ns = until_ns;
-        sim_life_later(member->world, until_ns - member->world->now_ns, SIM_LIFE_RESUME, member->id);
-    }
-    dgraft_sim_task_yield(&process->task);
-}
-
-static void await_datagram(void *context, const struct dgraft_transport *one, const struct dgraft_transport *other,
-                           int timeout_ms)
-{
-    (void)one, (void)other;
-    await_event(context, read_clock(context) + (dgraft_time_ns)timeout_ms * NS_PER_MS);
+    return sim_life_wall_ns(context, sim_host_clock_ns(context));
 }
 
 static int remove_directory(void *context, const char *path)
@@ -82,31 +24,9 @@ static int lock_directory(void *context, const char *path)
 
 static void adjust_driver(void *context, struct dgraft_driver_options *options)
 {
-    struct sim_life_world *world = ((struct sim_life_member *)context)->world;
-    options->cache_bytes_max = 262144;
-    options->proposals_max = 256;
-    options->snapshot_every = world->plan.snapshot_every;
-    options->snapshot_tail_bytes = 0;
-    options->snapshot_long_tail_bytes = world->plan.snapshot_every % 4 == 0 ? 128 * world->plan.snapshot_every : 0;
-    options->fragment_seed = sim_random_next(world->random) | 1;
-    options->check_invariants = !world->run->options.bare;
-    options->core.entry_bytes_max = 65536;
-    options->core.snapshot_chunk_bytes = 65536;
-    options->core.compact_tail = world->plan.snapshot_every / 4;
-    options->core.compact_slow_max = world->plan.snapshot_every;
-}
-
-static void adjust_storage(void *context, struct dgraft_storage_options *options)
-{
-    (void)context;
-    options->segment_bytes = SEGMENT_BYTES;
-    options->spares = 1;
-}
-
-static void run_driver(void *context, struct dgraft_driver *driver, atomic_bool *turn_wanted)
-{
-    (void)turn_wanted; /* the act plans a turn after each call */
-    ((struct sim_life_member *)context)->process.driver = driver;
+    const uint64_t every = ((struct sim_life_member *)context)->world->plan.snapshot_every;
+    sim_host_adjust_driver(context, options, every);
+    options->snapshot_long_tail_bytes = every % 4 == 0 ? 128 * every : 0;
 }
 
 static struct sim_life_member *owner_of(struct dgraft_fs *fs)
@@ -163,20 +83,12 @@ bool sim_life_mount(struct sim_life_member *member, struct sim_disk *disk)
     disk->context = member;
     disk->crash_in = 0;
     disk->rates = member->world->plan.disk;
-    member->system = (struct node_system){.context = member,
-                                          .fs = &disk->fs,
-                                          .now_ns = read_clock,
-                                          .driver_ns = read_clock,
-                                          .wall_ns = read_wall_clock,
-                                          .draw = draw_number,
-                                          .open_udp = open_socket,
-                                          .await_datagram = await_datagram,
-                                          .remove_directory = remove_directory,
-                                          .lock_directory = lock_directory,
-                                          .adjust_storage = adjust_storage,
-                                          .adjust_driver = adjust_driver,
-                                          .run_driver = run_driver,
-                                          .await_turn = await_event};
+
+    sim_host_mount(&member->host, disk);
+    member->host.system.wall_ns = read_wall_clock;
+    member->host.system.remove_directory = remove_directory;
+    member->host.system.lock_directory = lock_directory;
+    member->host.system.adjust_driver = adjust_driver;
     sim_life_measure(member);
     return true;
 }

@@ -32,15 +32,12 @@ bool sim_life_fail(const struct sim_life_member *member, const char *rule, const
 static void plan_event(struct sim_life_world *world, uint64_t delay_ns, struct sim_planned planned)
 {
     planned.at_ns = world->now_ns + delay_ns;
-    if (!dgraft_sim_queue_push(&world->queue, &planned)) {
-        free(planned.data);
-        sim_check_fail(&world->run->check, "out of memory");
-    }
+    sim_plan_event(world->run, &world->queue, &planned);
 }
 
 void sim_life_later(struct sim_life_world *world, uint64_t delay_ns, enum sim_life_event event, dgraft_node_id id)
 {
-    plan_event(world, delay_ns, (struct sim_planned){.kind = event, .node = id, .number = world->members[id].starts});
+    plan_event(world, delay_ns, (struct sim_planned){.kind = event, .node = id});
 }
 
 static void deliver(void *context, const struct dgraft_address *from, const struct dgraft_address *to,
@@ -153,7 +150,7 @@ static void cause_fault(struct sim_life_world *world)
     member->has_unset_clock = sim_random_chance(&world->clock_random, SIM_PERCENT(30));
     if (kind < 2) {
         sim_life_crash(member, draw_crash(world));
-    } else if (kind == 2 && member->process.runs) {
+    } else if (kind == 2 && member->host.process.runs) {
         member->disk->crash_in = sim_random_between(world->random, 1, 30);
     } else if (kind == 3) {
         fill_disk(member);
@@ -184,33 +181,20 @@ void sim_life_end_faults(struct sim_life_world *world)
     }
 }
 
-static bool is_current(const struct sim_life_member *member, const struct sim_planned *planned)
-{
-    const struct sim_life_process *process = &member->process;
-    if (!process->runs || planned->number != member->starts) {
-        return false;
-    }
-    if (planned->kind == SIM_LIFE_RESUME) {
-        return planned->at_ns == process->resume_ns;
-    }
-    return process->driver != NULL && (planned->kind != SIM_LIFE_TURN || planned->at_ns == process->turn_ns);
-}
-
 static void happen(struct sim_life_world *world, const struct sim_planned *planned)
 {
     struct sim_life_member *member = &world->members[planned->node];
+    if (planned->kind < SIM_HOST_EVENTS) {
+        if (sim_host_is_current(&member->host, planned)) {
+            sim_life_step(member, (enum sim_host_event)planned->kind);
+        }
+        return;
+    }
+
     const enum sim_life_event event = (enum sim_life_event)planned->kind;
     switch (event) {
     case SIM_LIFE_ARRIVE:
         arrive(world, planned->data);
-        break;
-    case SIM_LIFE_RESUME:
-    case SIM_LIFE_TURN:
-    case SIM_LIFE_PERFORM:
-    case SIM_LIFE_WORK:
-        if (is_current(member, planned)) {
-            sim_life_step(member, event);
-        }
         break;
     case SIM_LIFE_START:
         sim_life_start(member);
@@ -267,7 +251,7 @@ bool sim_life_world_open(struct sim_life_world *world)
         world->faulty_rates.late_max_ns = 2 * NS_PER_S;
     }
 
-    sim_life_address(SIM_LIFE_OPERATOR, address);
+    sim_host_address(SIM_LIFE_OPERATOR, address);
     world->hub = dgraft_memory_hub_open(deliver, world);
     if (world->hub == NULL ||
         dgraft_memory_open(world->hub, address, SIM_SOCKET_DATAGRAM_BYTES, 64, &world->fetch.transport) != DGRAFT_OK) {
@@ -277,7 +261,9 @@ bool sim_life_world_open(struct sim_life_world *world)
     for (dgraft_node_id id = 1; id <= SIM_LIFE_MEMBERS_MAX; id++) {
         struct sim_life_member *member = &world->members[id];
         member->world = world;
-        member->id = id;
+        member->id = member->host.id = id;
+        member->host.world = (struct sim_host_world){world->run, world->random,  &world->queue,
+                                                     world->hub, &world->now_ns, SIM_SOCKET_DATAGRAM_BYTES};
         if (!sim_life_mount(member, dgraft_sim_disk_open(sim_random_next(world->random), world->counts.of))) {
             return false;
         }
