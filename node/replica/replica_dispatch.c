@@ -16,14 +16,21 @@ static void call_standby(void *replica)
     dgraft_node_call_standby(((struct dgraft_replica *)replica)->node);
 }
 
-/* A test cluster runs one thread at a time, so there the program needs no loop. */
 bool dgraft_replica_open_dispatcher(struct dgraft_replica *replica, struct dgraft_why *why)
 {
-    if (!replica->program.own_loop || dgraft_replica_simulation(replica) != NULL) {
+    const struct node_system *simulation = dgraft_replica_simulation(replica);
+    if (!replica->program.own_loop) {
         return true;
     }
+    if (simulation != NULL && simulation->run_loop == NULL) {
+        return true; /* a test cluster runs one thread at a time, so there the program needs no loop */
+    }
 
-    const struct dispatcher_host host = {.clock = read_clock, .note_late = call_standby, .context = replica};
+    struct dispatcher_host host = {.clock = read_clock, .note_late = call_standby, .context = replica};
+    if (simulation != NULL) {
+        host = (struct dispatcher_host){
+            .clock = simulation->now_ns, .run_loop = simulation->run_loop, .context = simulation->context};
+    }
     if (!dgraft_dispatcher_open(&replica->dispatcher, host)) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_IO, "eventfd: %s%s", dgraft_errno_text(errno),
                              errno == EMFILE ? "; " DGRAFT_ADVICE_FILES : "");
@@ -34,8 +41,8 @@ bool dgraft_replica_open_dispatcher(struct dgraft_replica *replica, struct dgraf
 
 void dgraft_replica_end_dispatching(struct dgraft_replica *replica)
 {
-    if (!replica->dispatcher.is_on || replica->node == NULL) {
-        return;
+    if (!replica->dispatcher.is_on || replica->node == NULL || dgraft_replica_simulation(replica) != NULL) {
+        return; /* no thread can offer work */
     }
     while (!dgraft_node_end_turns(replica->node)) {
         dgraft_replica_serve_briefly(replica);

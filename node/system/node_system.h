@@ -32,6 +32,8 @@ struct node_system {
     /* Other threads set *turn_wanted when they have work for the driver. Both are NULL when the node has closed. */
     void (*run_driver)(void *context, struct dgraft_driver *driver, atomic_bool *turn_wanted);
     void (*await_turn)(void *context, dgraft_time_ns until_ns); /* of that driver, or this time at the latest */
+    /* Stands in for a program's own loop whenever the node waits for it. NULL: `own_loop` is ignored. */
+    void (*run_loop)(void *context);
 
     /* These are for a system that also runs the program's threads, one at a time. The first two stand in for the thread
      * that saves a view, of which there is one at most. A call that is refused at once tells the third, which may

@@ -18,7 +18,7 @@
 static void check_ahead(struct sim_stored_member *member)
 {
     struct dgraft_driver_status status;
-    dgraft_driver_status(member->process->driver, &status);
+    dgraft_driver_status(member->host.process.driver, &status);
     if (status.core.commit < member->process->ahead_to) {
         sim_stored_fail(member, "I-AHEAD", "applies a command before entry %llu is known to be committed",
                         (unsigned long long)member->process->ahead_to);
@@ -104,7 +104,7 @@ static void watch_saved_error(struct sim_stored_member *member)
     struct dgraft_driver_status status;
     if (process->saved_error != 0 && process->saved_error == process->state.data.error &&
         process->state.misloaded_in == 0 && !sim_stored_is_lost(member)) {
-        dgraft_driver_status(process->driver, &status);
+        dgraft_driver_status(member->host.process.driver, &status);
         if (status.wrong_from == 0) {
             member->world->confirmed = process->saved_error;
         }
@@ -237,7 +237,7 @@ static void check_status(struct sim_stored_member *member)
 
 void sim_stored_check_started(struct sim_stored_member *member)
 {
-    dgraft_driver_status(member->process->driver, &member->status);
+    dgraft_driver_status(member->host.process.driver, &member->status);
     if (member->known_error != 0 && member->known_error == member->process->state.data.error &&
         !sim_stored_is_lost(member)) {
         sim_stored_note(member, SIM_COUNT_STORED_OUTVOTED_STARTS);
@@ -254,12 +254,12 @@ void sim_stored_check_turned(struct sim_stored_member *member)
     const bool was_full = member->status.waits_for_room;
     if (sim_stored_is_dead(member) || member == member->world->busy) { /* it may have acknowledged entries */
         struct dgraft_driver_status status;
-        dgraft_driver_status(member->process->driver, &status);
+        dgraft_driver_status(member->host.process.driver, &status);
         member->status.core.durable = status.core.durable;
         return;
     }
 
-    dgraft_driver_status(member->process->driver, &member->status);
+    dgraft_driver_status(member->host.process.driver, &member->status);
     if (!was_full && member->status.waits_for_room) {
         sim_stored_note(member, SIM_COUNT_STORED_LOG_FULL);
     }

@@ -1,7 +1,8 @@
 /* The program's own loop in the acts "stored" and "space", and the rules *-LOOP (sim_stored.h).
  *
- * The simulator has one thread. It is the program's during an open or a dispatch, and the node's at all other times.
- * While a loop is late, all else goes on within the wait of its node. So only one loop is late at a time. */
+ * The simulator runs one thread at a time. That is the program's during an open or a dispatch, and the node's at all
+ * other times. While a loop is late, all else goes on within the wait of its node. So only one loop is late at a
+ * time. */
 #include "min_max.h"
 #include "replica_save.h"
 #include "sim_stored.h"
@@ -73,7 +74,7 @@ static void check_late_leader(struct sim_stored_member *member, uint64_t late_ns
 {
     const unsigned long long late_ms = late_ns / NS_PER_MS;
     struct dgraft_driver_status status;
-    dgraft_driver_status(member->process->driver, &status);
+    dgraft_driver_status(member->host.process.driver, &status);
 
     if (late_ns < SIM_STORED_WRITE_STALL_NS || member->world->plan.members == 1) {
         if (status.core.role != DGRAFT_ROLE_LEADER || status.core.term != member->world->loops.term) {
@@ -98,7 +99,7 @@ static void check_late_member(struct sim_stored_member *member, uint64_t late_ns
     if (member == member->world->loops.leader) {
         check_late_leader(member, late_ns);
     } else if (late_ns >= NAMED_NS) {
-        dgraft_driver_status(member->process->driver, &status);
+        dgraft_driver_status(member->host.process.driver, &status);
         if ((status.healthy || status.health == DGRAFT_HEALTH_STUCK) && !names_loop(&status)) {
             sim_stored_fail(member, "I-LOOP", "does not name its loop, which is late by %llu ms: %s",
                             (unsigned long long)(late_ns / NS_PER_MS), status.unhealthy_why);
@@ -115,7 +116,7 @@ static void delay_loop(struct sim_stored_member *member, uint64_t delay_ns)
 
     sim_stored_note(member, delay_ns < NAMED_NS ? SIM_COUNT_STORED_LOOP_LATE : SIM_COUNT_STORED_LOOP_STUCK);
     world->busy = member;
-    sim_stored_wake(member, world->now_ns);
+    sim_host_plan_turn(&member->host, world->now_ns);
     while (world->now_ns < until_ns &&
            sim_stored_wait(world, dgraft_min(until_ns - world->now_ns, SIM_STORED_POLL_NS))) {
         if (sim_stored_is_dead(member)) {
@@ -127,10 +128,21 @@ static void delay_loop(struct sim_stored_member *member, uint64_t delay_ns)
     world->busy = NULL;
 }
 
+void sim_stored_enter_loop(struct sim_stored_member *member)
+{
+    struct dgraft_replica *replica = member->host.process.replica;
+    member->process->is_in_loop = true;
+    if (replica != NULL && replica->dispatcher.is_on) {
+        dgraft_dispatcher_dispatch(&replica->dispatcher); /* nothing is offered, so this only claims the thread */
+    }
+}
+
 void sim_stored_leave_loop(struct sim_stored_member *member)
 {
     member->process->is_in_loop = false;
-    atomic_store(&member->process->replica.dispatcher.thread, 0);
+    if (member->host.process.replica != NULL) {
+        atomic_store(&member->host.process.replica->dispatcher.thread, 0);
+    }
 }
 
 /* Checks what the loop would see if it read the state now. */
@@ -149,14 +161,14 @@ static void check_dispatched(struct sim_stored_member *member, uint32_t replacem
     }
 }
 
-static void run_loop(void *context)
+void sim_stored_run_loop(void *context)
 {
     struct sim_stored_member *member = context;
     struct sim_stored_world *world = member->world;
     struct sim_stored_process *process = member->process;
     if (!process->has_left_turn) {
         sim_stored_fail(member, "L-LOOP", "waits for its loop, and lets no brief turn run meanwhile");
-    } else if (world->busy == NULL && !sim_stored_is_dead(member)) {
+    } else if (sim_stored_may_be_late(member)) {
         const uint64_t delay_ns = draw_delay_ns(member);
         if (delay_ns != 0) {
             delay_loop(member, delay_ns);
@@ -167,27 +179,19 @@ static void run_loop(void *context)
     const uint32_t losses = process->losses;
     world->run->counts.of[SIM_COUNT_STORED_LOOP_DISPATCH]++;
     process->is_in_loop = true;
-    dgraft_replica_dispatch(&process->replica);
-    if (atomic_load(&process->replica.dispatcher.shared.stage) != DISPATCH_IDLE) {
+    dgraft_replica_dispatch(member->host.process.replica);
+    if (atomic_load(&member->host.process.replica->dispatcher.shared.stage) != DISPATCH_IDLE) {
         sim_stored_fail(member, "L-LOOP", "does not run its work in a dispatch");
-        dgraft_dispatcher_dispatch(&process->replica.dispatcher); /* or the node would wait for ever */
+        dgraft_dispatcher_dispatch(&member->host.process.replica->dispatcher); /* or the node would wait for ever */
     }
 
     sim_stored_leave_loop(member);
     check_dispatched(member, replacements, losses);
 }
 
-bool sim_stored_open_loop(struct sim_stored_member *member)
-{
-    struct dgraft_replica *replica = &member->process->replica;
-    const struct dispatcher_host host = {.clock = replica->host.clock, .run_loop = run_loop, .context = member};
-    member->process->is_in_loop = true;
-    return !member->world->loops.are_on || dgraft_dispatcher_open(&replica->dispatcher, host);
-}
-
 void sim_stored_check_blame(const struct sim_stored_member *member)
 {
-    const struct metrics *metrics = dgraft_driver_recorded(member->process->driver);
+    const struct metrics *metrics = dgraft_driver_recorded(member->host.process.driver);
     const uint64_t blamed_ns = metrics->callbacks_ns[CALLBACK_APPLY] + metrics->callbacks_ns[CALLBACK_SAVE];
     if (member->world->loops.are_on && blamed_ns > member->process->slow_ns) {
         sim_stored_fail(member, "I-LOOP", "counts %llu ns for `apply` and `save`, but its functions took %llu",
@@ -198,7 +202,7 @@ void sim_stored_check_blame(const struct sim_stored_member *member)
 static bool has_ended_calls(const struct sim_stored_world *world)
 {
     for (const struct sim_stored_call *call = world->calls; call < world->calls + world->call_count; call++) {
-        if (call->open_in == call->member->starts && call->member->process != NULL) {
+        if (call->open_in == call->member->host.starts && call->member->process != NULL) {
             return sim_stored_fail(call->member, "I-DONE", "does not end call %u", (unsigned)(call - world->calls));
         }
     }

@@ -22,12 +22,12 @@ enum commit_end { COMMIT_DONE, COMMIT_REFUSED, COMMIT_FAILED };
  * six for the sessions in two snapshots, which grow with each restart. */
 static uint64_t largest_state_bytes(uint64_t volume_bytes)
 {
-    return (volume_bytes - 16 * SIM_STORED_SEGMENT_BYTES) / 3;
+    return (volume_bytes - 16 * SIM_HOST_SEGMENT_BYTES) / 3;
 }
 
 static void draw_plan(struct sim_stored_plan *plan, struct sim_random *random)
 {
-    const uint64_t volume_bytes = sim_random_between(random, 60, 80) * SIM_STORED_SEGMENT_BYTES;
+    const uint64_t volume_bytes = sim_random_between(random, 60, 80) * SIM_HOST_SEGMENT_BYTES;
     *plan = (struct sim_stored_plan){
         .has_roll_back = true, .has_clear = true, .snapshot_every = SIM_STORED_CALLS_MAX, .volume_bytes = volume_bytes};
     plan->members = sim_random_chance(random, SIM_PERCENT(20)) ? 1 : SIM_STORED_MEMBERS_MAX;
@@ -54,15 +54,15 @@ static bool is_running(const struct sim_stored_member *member)
 static bool is_disk_full(struct sim_stored_member *member)
 {
     (void)sim_stored_measure(member);
-    return member->disk->free_bytes < SIM_STORED_SEGMENT_BYTES + 2 * COMMIT_BYTES;
+    return member->disk->free_bytes < SIM_HOST_SEGMENT_BYTES + 2 * COMMIT_BYTES;
 }
 
 /* Returns whether the command was done. */
 static bool await_command(struct sim_stored_member *member, uint32_t bytes)
 {
-    const uint64_t starts = member->starts;
+    const uint64_t starts = member->host.starts;
     const struct sim_stored_call *call = sim_stored_submit(member, bytes, TIMEOUT_MS);
-    while (call != NULL && !call->has_ended && is_running(member) && member->starts == starts) {
+    while (call != NULL && !call->has_ended && is_running(member) && member->host.starts == starts) {
         if (!sim_stored_wait(member->world, STEP_NS)) {
             return false;
         }
@@ -76,7 +76,7 @@ static enum commit_end try_commit(struct sim_stored_member *member)
         return COMMIT_FAILED;
     }
     if (is_disk_full(member) || member->status.lacks_room || member->status.majority_lacks_room) {
-        sim_stored_wake(member, member->world->now_ns); /* a transaction begins with a read */
+        sim_host_plan_turn(&member->host, member->world->now_ns); /* a transaction begins with a read */
         return COMMIT_REFUSED;
     }
     return await_command(member, COMMIT_BYTES) ? COMMIT_DONE : COMMIT_FAILED;
@@ -225,7 +225,7 @@ static bool remove_files_in_steps(struct sim_stored_world *world)
 /* L-SMALL: other files always leave room for the log, but none for a snapshot. */
 static bool does_small_commands(struct sim_stored_world *world)
 {
-    const uint64_t free_bytes = 4 * SIM_STORED_SEGMENT_BYTES;
+    const uint64_t free_bytes = 4 * SIM_HOST_SEGMENT_BYTES;
     struct sim_stored_member *writer;
     do {
         for (struct sim_stored_member *member = &world->members[1]; member <= world->last; member++) {
@@ -269,7 +269,7 @@ static bool fills_up(struct sim_stored_world *world)
     for (struct sim_stored_member *member = &world->members[1]; member <= world->last; member++) {
         const bool is_too_large =
             3 * sim_stored_state_bytes(world, &member->versions[member->newest]) > world->plan.volume_bytes;
-        if (is_too_large && sim_stored_measure(member) + 3 * SIM_STORED_SEGMENT_BYTES > world->plan.volume_bytes) {
+        if (is_too_large && sim_stored_measure(member) + 3 * SIM_HOST_SEGMENT_BYTES > world->plan.volume_bytes) {
             return true;
         }
     }
