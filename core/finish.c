@@ -99,7 +99,7 @@ static void apply_emit(struct step *step)
     core->apply_sent = last;
 }
 
-static void notice(struct step *step, enum dgraft_notice_kind kind, uint64_t before, uint64_t after)
+static void report_change(struct step *step, enum dgraft_notice_kind kind, uint64_t before, uint64_t after)
 {
     if (before != after) {
         dgraft_core_emit(step, DGRAFT_ACTION_NOTICE)->u.notice =
@@ -152,15 +152,15 @@ void dgraft_core_finish(struct step *step)
         }
         dgraft_core_replicate(step);
         if (step->broadcast) {
-            dgraft_core_peer_lag_tell(step);
+            dgraft_core_report_lag(step);
         }
     }
 
     apply_emit(step);
-    notice(step, DGRAFT_NOTICE_TERM, step->term_before, core->term);
-    notice(step, DGRAFT_NOTICE_ROLE, step->role_before, core->role);
-    notice(step, DGRAFT_NOTICE_LEADER, step->leader_before, core->leader);
-    notice(step, DGRAFT_NOTICE_COMMIT, step->commit_before, core->commit);
-    notice(step, DGRAFT_NOTICE_DISK, step->disk_alarm_before, core->disk_alarm);
-    notice(step, DGRAFT_NOTICE_MEMBERSHIP, step->membership_before, core->membership.index);
+    report_change(step, DGRAFT_NOTICE_TERM, step->term_before, core->term);
+    report_change(step, DGRAFT_NOTICE_ROLE, step->role_before, core->role);
+    report_change(step, DGRAFT_NOTICE_LEADER, step->leader_before, core->leader);
+    report_change(step, DGRAFT_NOTICE_COMMIT, step->commit_before, core->commit);
+    report_change(step, DGRAFT_NOTICE_DISK, step->disk_alarm_before, core->disk_alarm);
+    report_change(step, DGRAFT_NOTICE_MEMBERSHIP, step->membership_before, core->membership.index);
 }

@@ -64,7 +64,7 @@ static bool receive_chunk(struct step *step, bool from_member, const struct dgra
 static bool receive_snapshot_ack(struct step *step, struct peer *peer, const struct dgraft_message *message)
 {
     if (message->u.snapshot_ack.round == 0) { /* a leader's rounds begin at 1, so it answers a donor */
-        dgraft_core_snapshot_go_on(step, message);
+        dgraft_core_recv_donor_ack(step, message);
         return true;
     }
     if (peer != NULL) {

@@ -2,7 +2,7 @@
 #include "parts.h"
 
 /* DURABLE: all WRITEs up to a number are on disk (rule C5). */
-static enum dgraft_status durable(struct step *step)
+static enum dgraft_status handle_durable(struct step *step)
 {
     struct dgraft_core *core = step->core;
     const uint64_t seq = step->event->u.durable.seq;
@@ -21,7 +21,7 @@ static enum dgraft_status durable(struct step *step)
     return DGRAFT_OK;
 }
 
-static enum dgraft_status applied(struct step *step)
+static enum dgraft_status handle_applied(struct step *step)
 {
     struct dgraft_core *core = step->core;
     const dgraft_index index = step->event->u.applied.index;
@@ -49,9 +49,9 @@ static enum dgraft_status dispatch(struct step *step)
         dgraft_core_read(step);
         return DGRAFT_OK;
     case DGRAFT_EVENT_DURABLE:
-        return durable(step);
+        return handle_durable(step);
     case DGRAFT_EVENT_APPLIED:
-        return applied(step);
+        return handle_applied(step);
     case DGRAFT_EVENT_SENT:
         return dgraft_core_sent(step);
     case DGRAFT_EVENT_TERM:

@@ -12,8 +12,8 @@ static bool request_valid(const struct dgraft_message *message)
     return (request->last.index == 0) == (request->last.term == 0) && request->last.term <= message->term;
 }
 
-static void reply(struct step *step, const struct dgraft_message *message, enum dgraft_message_type type,
-                  enum dgraft_refuse_reason reason)
+static void send_vote_reply(struct step *step, const struct dgraft_message *message, enum dgraft_message_type type,
+                            enum dgraft_refuse_reason reason)
 {
     DGRAFT_CORE_ASSERT(dgraft_node_id_valid(message->from) && message->from != step->core->config.self);
     if (!dgraft_core_state_durable(step->core)) {
@@ -23,12 +23,12 @@ static void reply(struct step *step, const struct dgraft_message *message, enum 
     send->message.u.vote_reply = (struct dgraft_vote_reply){.term = message->u.vote_request.term, .reason = reason};
 }
 
-static void refuse(struct step *step, const struct dgraft_message *message, enum dgraft_refuse_reason reason)
+static void refuse_vote(struct step *step, const struct dgraft_message *message, enum dgraft_refuse_reason reason)
 {
-    reply(step, message,
-          message->type == DGRAFT_MESSAGE_PRE_VOTE_REQUEST ? DGRAFT_MESSAGE_PRE_VOTE_REFUSE
-                                                           : DGRAFT_MESSAGE_VOTE_REFUSE,
-          reason);
+    send_vote_reply(step, message,
+                    message->type == DGRAFT_MESSAGE_PRE_VOTE_REQUEST ? DGRAFT_MESSAGE_PRE_VOTE_REFUSE
+                                                                     : DGRAFT_MESSAGE_VOTE_REFUSE,
+                    reason);
 }
 
 /* A candidate whose log is behind this one may lack a committed entry [§3.6.1]. */
@@ -45,7 +45,7 @@ static bool log_behind(const struct dgraft_core *core, const struct dgraft_messa
  * and can vote.
  *
  * The same applies if the membership names another disk id for this node: what that disk promised is unknown here. */
-static bool recovering(const struct dgraft_core *core)
+static bool may_have_forgotten(const struct dgraft_core *core)
 {
     return (core->membership.voters == 0 && !core->repairing) || dgraft_core_self_foreign(core);
 }
@@ -66,16 +66,16 @@ void dgraft_core_recv_pre_vote_request(struct step *step, const struct dgraft_me
     if (!request_valid(message)) {
         core->ignored++;
     } else if (message->u.vote_request.term <= core->term) {
-        refuse(step, message, DGRAFT_REFUSE_TERM);
+        refuse_vote(step, message, DGRAFT_REFUSE_TERM);
     } else if (dgraft_core_leader_alive(core)) {
-        refuse(step, message, DGRAFT_REFUSE_LEADER_ALIVE);
+        refuse_vote(step, message, DGRAFT_REFUSE_LEADER_ALIVE);
         dgraft_core_pre_vote_defer(core, message);
-    } else if (recovering(core)) {
-        refuse(step, message, DGRAFT_REFUSE_RECOVERING);
+    } else if (may_have_forgotten(core)) {
+        refuse_vote(step, message, DGRAFT_REFUSE_RECOVERING);
     } else if (log_behind(core, message)) {
-        refuse(step, message, DGRAFT_REFUSE_LOG);
+        refuse_vote(step, message, DGRAFT_REFUSE_LOG);
     } else if (dgraft_core_pre_vote_yield(step, message)) {
-        reply(step, message, DGRAFT_MESSAGE_PRE_VOTE_GRANT, 0);
+        send_vote_reply(step, message, DGRAFT_MESSAGE_PRE_VOTE_GRANT, 0);
     }
 }
 
@@ -87,7 +87,7 @@ void dgraft_core_recv_vote_request(struct step *step, const struct dgraft_messag
         return;
     }
     if (message->term < core->term) {
-        refuse(step, message, DGRAFT_REFUSE_TERM); /* which tells the candidate of the newer term [§3.3] */
+        refuse_vote(step, message, DGRAFT_REFUSE_TERM); /* which tells the candidate of the newer term [§3.3] */
         return;
     }
 
@@ -95,28 +95,28 @@ void dgraft_core_recv_vote_request(struct step *step, const struct dgraft_messag
      * asked for the campaign [§3.10], or to a vote that is given already, and whose grant may be lost. */
     const bool again = message->term == core->term && core->vote == message->from;
     if (!again && !message->u.vote_request.transfer && dgraft_core_leader_alive(core)) {
-        refuse(step, message, DGRAFT_REFUSE_LEADER_ALIVE);
+        refuse_vote(step, message, DGRAFT_REFUSE_LEADER_ALIVE);
         return;
     }
-    if (recovering(core)) {
-        refuse(step, message, DGRAFT_REFUSE_RECOVERING);
+    if (may_have_forgotten(core)) {
+        refuse_vote(step, message, DGRAFT_REFUSE_RECOVERING);
         return;
     }
     if (message->term > core->term) {
         dgraft_core_adopt_term(step, message->term);
     }
     if (core->vote != 0 && core->vote != message->from) {
-        refuse(step, message, DGRAFT_REFUSE_VOTED); /* one vote in a term allows one leader at most [§3.4] */
+        refuse_vote(step, message, DGRAFT_REFUSE_VOTED); /* one vote in a term allows one leader at most [§3.4] */
         return;
     }
 
     /* If this term has a leader, no other node can win it, so a vote for another one would be wasted. */
     if (core->vote == 0 && core->leader != 0) {
-        refuse(step, message, DGRAFT_REFUSE_VOTED);
+        refuse_vote(step, message, DGRAFT_REFUSE_VOTED);
         return;
     }
     if (log_behind(core, message)) {
-        refuse(step, message, DGRAFT_REFUSE_LOG);
+        refuse_vote(step, message, DGRAFT_REFUSE_LOG);
         return;
     }
 

@@ -18,7 +18,7 @@
  * for a campaign, because an answer needs no sync. */
 #define YOUNG_WAIT_SHARE 16u
 
-static void end(struct step *step, enum dgraft_outcome how)
+static void end_transfer(struct step *step, enum dgraft_outcome how)
 {
     struct dgraft_core *core = step->core;
     const struct transfer transfer = core->transfer;
@@ -32,7 +32,7 @@ static void end(struct step *step, enum dgraft_outcome how)
 }
 
 /* Returns whether this peer is a voter and was heard lately: an absent one cannot take over. */
-static bool eligible(const struct dgraft_core *core, const struct peer *peer)
+static bool can_take_over(const struct dgraft_core *core, const struct peer *peer)
 {
     return dgraft_node_set_has(core->membership.voters, peer->id) &&
            core->now_ns - peer->answered_at_ns < core->config.election_timeout_ns;
@@ -43,7 +43,7 @@ dgraft_node_id dgraft_core_transfer_best(const struct dgraft_core *core)
     const struct peer *best = NULL;
     for (uint32_t i = 0; i < core->peer_count; i++) {
         const struct peer *peer = &core->peers[i];
-        if (eligible(core, peer) && (best == NULL || peer->match > best->match)) {
+        if (can_take_over(core, peer) && (best == NULL || peer->match > best->match)) {
             best = peer;
         }
     }
@@ -145,7 +145,7 @@ static dgraft_node_set mature_voters(const struct dgraft_core *core)
     dgraft_node_set mature = 0;
     for (uint32_t i = 0; i < core->peer_count; i++) {
         const struct peer *peer = &core->peers[i];
-        if (eligible(core, peer) && core->now_ns >= peer->young_until_ns) {
+        if (can_take_over(core, peer) && core->now_ns >= peer->young_until_ns) {
             mature |= dgraft_node_set_of(peer->id);
         }
     }
@@ -259,15 +259,15 @@ void dgraft_core_transfer_progress(struct step *step)
         return;
     }
     if (core->poisoned) {
-        end(step, DGRAFT_OUTCOME_DISK);
+        end_transfer(step, DGRAFT_OUTCOME_DISK);
     } else if (has_succeeded(core)) {
-        end(step, DGRAFT_OUTCOME_DONE);
+        end_transfer(step, DGRAFT_OUTCOME_DONE);
     } else if (core->leader != 0 && core->term != transfer->term) {
-        end(step, DGRAFT_OUTCOME_NOT_LEADER); /* another node than the target leads */
+        end_transfer(step, DGRAFT_OUTCOME_NOT_LEADER); /* another node than the target leads */
     } else if (core->membership.index != transfer->membership) {
-        end(step, DGRAFT_OUTCOME_CHANGING); /* the target may no longer be a voter */
+        end_transfer(step, DGRAFT_OUTCOME_CHANGING); /* the target may no longer be a voter */
     } else if (core->now_ns >= transfer->deadline_ns || is_abandoned(core)) {
-        end(step, DGRAFT_OUTCOME_EXPIRED); /* proposals must not wait for a target that has failed [§3.10] */
+        end_transfer(step, DGRAFT_OUTCOME_EXPIRED); /* proposals must not wait for a target that has failed [§3.10] */
     } else if (core->role == DGRAFT_ROLE_LEADER && dgraft_core_state_durable(core)) {
         tell_target(step);
     }

@@ -51,7 +51,7 @@ enum agreement dgraft_core_agreement(const struct dgraft_core *core, struct dgra
 
 /* Asks the host for one term at a time. An answer that arrives late may be about an entry that was truncated
  * meanwhile. */
-static void ask(struct step *step, struct dgraft_position leaders)
+static void look_up_term(struct step *step, struct dgraft_position leaders)
 {
     struct dgraft_core *core = step->core;
     if (core->lookups != 0 || !dgraft_core_forgotten(core, leaders.index)) {
@@ -79,7 +79,7 @@ dgraft_index dgraft_core_agreed(struct step *step, const struct dgraft_append *a
     }
 
     if (same < limit && !*parts) {
-        ask(step, entry);
+        look_up_term(step, entry);
     }
     return same;
 }

@@ -52,7 +52,7 @@ void dgraft_core_writes_done(struct dgraft_core *core, uint64_t seq)
     }
 }
 
-static bool stalls(const struct dgraft_core *core)
+static bool write_stalls(const struct dgraft_core *core)
 {
     const dgraft_time_ns begun_ns = dgraft_core_writes_begun(core);
     return core->config.write_stall_ns != 0 && begun_ns != DGRAFT_CORE_NEVER &&
@@ -61,5 +61,5 @@ static bool stalls(const struct dgraft_core *core)
 
 bool dgraft_core_disk_alarmed(const struct dgraft_core *core)
 {
-    return core->disk_full || stalls(core);
+    return core->disk_full || write_stalls(core);
 }

@@ -16,7 +16,7 @@ static bool may_change(const struct dgraft_core *core)
     return core->commit >= core->term_start && core->commit >= core->membership.index;
 }
 
-static bool recent(const struct dgraft_core *core, const struct peer *peer)
+static bool answered_lately(const struct dgraft_core *core, const struct peer *peer)
 {
     return core->now_ns - peer->answered_at_ns < core->config.election_timeout_ns;
 }
@@ -26,7 +26,8 @@ static bool recent(const struct dgraft_core *core, const struct peer *peer)
  * may be a replacement disk that was removed again while the good one was down. */
 static bool to_be_replaced(const struct dgraft_core *core, const struct peer *peer)
 {
-    return peer->forgot && !recent(core, peer) && core->now_ns - peer->foreign_at_ns < core->config.election_timeout_ns;
+    return peer->forgot && !answered_lately(core, peer) &&
+           core->now_ns - peer->foreign_at_ns < core->config.election_timeout_ns;
 }
 
 /* Returns whether the other members that answer are a majority without this one, so that it need not vote while it
@@ -36,7 +37,7 @@ static bool dispensable(const struct dgraft_core *core, dgraft_node_id id)
     dgraft_node_set left = dgraft_node_set_of(core->config.self);
     for (uint32_t i = 0; i < core->peer_count; i++) {
         const struct peer *peer = &core->peers[i];
-        if (peer->id != id && recent(core, peer) && !peer->rolled_back) {
+        if (peer->id != id && answered_lately(core, peer) && !peer->rolled_back) {
             left |= dgraft_node_set_of(peer->id);
         }
     }
@@ -45,7 +46,7 @@ static bool dispensable(const struct dgraft_core *core, dgraft_node_id id)
 
 /* Returns the members that should not vote until they have caught up, because they have lost entries that they had
  * acknowledged. */
-static dgraft_node_set forgetful(const struct dgraft_core *core)
+static dgraft_node_set forgetful_members(const struct dgraft_core *core)
 {
     dgraft_node_set set = 0;
     for (uint32_t i = 0; i < core->peer_count; i++) {
@@ -72,7 +73,7 @@ bool dgraft_core_caught_up(const struct dgraft_core *core, const struct peer *pe
     return peer->caught_up && knows_disk && core->now_ns - peer->catch_up_began_ns < core->config.election_timeout_ns;
 }
 
-static void round_begin(const struct dgraft_core *core, struct peer *peer)
+static void begin_catch_up_round(const struct dgraft_core *core, struct peer *peer)
 {
     peer->catch_up_target = core->last.index;
     peer->catch_up_began_ns = core->now_ns;
@@ -85,7 +86,7 @@ void dgraft_core_catch_up(struct dgraft_core *core, struct peer *peer)
         return;
     }
     peer->caught_up = core->now_ns - peer->catch_up_began_ns < core->config.election_timeout_ns;
-    round_begin(core, peer);
+    begin_catch_up_round(core, peer);
     if (peer->caught_up && dgraft_node_set_has(core->membership.promote, peer->id)) {
         core->members_due = true; /* the leader can promote it now */
     }
@@ -99,13 +100,13 @@ static void promotions_begin(struct dgraft_core *core, dgraft_node_set learners)
         struct peer *peer = &core->peers[i];
         if (dgraft_node_set_has(learners, peer->id)) {
             peer->caught_up = false;
-            round_begin(core, peer);
+            begin_catch_up_round(core, peer);
         }
     }
 }
 
 /* Returns the members of `learners` that may become voters now. */
-static dgraft_node_set ready(struct dgraft_core *core, dgraft_node_set learners)
+static dgraft_node_set caught_up_learners(struct dgraft_core *core, dgraft_node_set learners)
 {
     dgraft_node_set set = 0;
     for (dgraft_node_set left = learners & core->membership.learners; left != 0; left &= left - 1) {
@@ -166,7 +167,7 @@ static bool disk_ids_differ(const struct dgraft_membership *a, const struct dgra
 }
 
 /* Appends a membership, which is in force from then on. */
-static void append(struct step *step, struct dgraft_membership *next)
+static void append_membership(struct step *step, struct dgraft_membership *next)
 {
     struct dgraft_core *core = step->core;
     DGRAFT_CORE_ASSERT(may_change(core) && !step->write_entries && core->last.term == core->term);
@@ -187,7 +188,8 @@ static void append(struct step *step, struct dgraft_membership *next)
 }
 
 /* Makes the membership to append: a joint one if the voters change. */
-static void next_make(struct dgraft_core *core, const struct dgraft_membership *target, struct dgraft_membership *next)
+static void make_next_membership(struct dgraft_core *core, const struct dgraft_membership *target,
+                                 struct dgraft_membership *next)
 {
     *next = *target;
     next->outgoing = target->voters == core->membership.voters ? 0 : core->membership.voters;
@@ -195,7 +197,7 @@ static void next_make(struct dgraft_core *core, const struct dgraft_membership *
 }
 
 /* Returns DONE if a change may begin, and otherwise why not. */
-static enum dgraft_outcome judge(struct dgraft_core *core, const struct dgraft_membership *target)
+static enum dgraft_outcome judge_change(struct dgraft_core *core, const struct dgraft_membership *target)
 {
     if (core->poisoned) {
         return DGRAFT_OUTCOME_DISK;
@@ -213,17 +215,17 @@ static enum dgraft_outcome judge(struct dgraft_core *core, const struct dgraft_m
     }
 
     struct dgraft_membership next;
-    next_make(core, target, &next);
+    make_next_membership(core, target, &next);
     if (target->outgoing != 0 || !dgraft_core_membership_valid(core, &next)) {
         return DGRAFT_OUTCOME_INVALID;
     }
 
     /* A voter that lacks entries would delay commits, so it must catch up as a learner first [§4.2.1]. */
     const dgraft_node_set new_voters = target->voters & ~core->membership.voters;
-    return ready(core, new_voters) == new_voters ? DGRAFT_OUTCOME_DONE : DGRAFT_OUTCOME_BEHIND;
+    return caught_up_learners(core, new_voters) == new_voters ? DGRAFT_OUTCOME_DONE : DGRAFT_OUTCOME_BEHIND;
 }
 
-static void answer(struct step *step, uint64_t id, enum dgraft_outcome outcome)
+static void answer_change(struct step *step, uint64_t id, enum dgraft_outcome outcome)
 {
     dgraft_core_emit(step, DGRAFT_ACTION_OUTCOME)->u.outcome = (struct dgraft_action_outcome){
         .outcome = outcome, .of = DGRAFT_OUTCOME_OF_CHANGE, .leader = step->core->leader, .id = id};
@@ -234,16 +236,16 @@ void dgraft_core_change(struct step *step)
 {
     struct dgraft_core *core = step->core;
     const struct dgraft_event_change *change = &step->event->u.change;
-    const enum dgraft_outcome outcome = judge(core, &change->target);
+    const enum dgraft_outcome outcome = judge_change(core, &change->target);
     if (outcome != DGRAFT_OUTCOME_DONE) {
-        answer(step, change->id, outcome);
+        answer_change(step, change->id, outcome);
         return;
     }
 
     DGRAFT_CORE_ASSERT(!core->change_pending); /* the previous change ended when its last entry was committed */
     struct dgraft_membership next;
-    next_make(core, &change->target, &next);
-    append(step, &next);
+    make_next_membership(core, &change->target, &next);
+    append_membership(step, &next);
     core->change_pending = true;
     core->change_id = change->id;
     core->change_index = next.index;
@@ -252,7 +254,7 @@ void dgraft_core_change(struct step *step)
 /* Reports a change as UNKNOWN after leadership was lost: the next leader may finish or drop it. */
 void dgraft_core_change_drop(struct step *step)
 {
-    answer(step, step->core->change_id, DGRAFT_OUTCOME_UNKNOWN);
+    answer_change(step, step->core->change_id, DGRAFT_OUTCOME_UNKNOWN);
 }
 
 /* Lets a leader step down that is no longer a voter. It has managed the log without counting itself. It waits until the
@@ -282,7 +284,7 @@ static void leave_when_told(struct step *step)
  * loses its old set. Learners that should become voters do so when they have caught up. Disk ids that were heard are
  * recorded. If a voter has forgotten its promises, it first becomes a learner, then gets the new disk id, and later
  * becomes a voter again (docs/decisions/0012-forgetting.md). */
-static bool next_wanted(struct dgraft_core *core, struct dgraft_membership *next)
+static bool plan_next_membership(struct dgraft_core *core, struct dgraft_membership *next)
 {
     struct dgraft_membership target = core->membership;
     if (core->membership.outgoing != 0) {
@@ -292,12 +294,12 @@ static bool next_wanted(struct dgraft_core *core, struct dgraft_membership *next
         return true;
     }
 
-    const dgraft_node_set promoted = ready(core, core->membership.promote);
-    const dgraft_node_set demoted = forgetful(core) & core->membership.voters;
+    const dgraft_node_set promoted = caught_up_learners(core, core->membership.promote);
+    const dgraft_node_set demoted = forgetful_members(core) & core->membership.voters;
     target.voters = (target.voters | promoted) & ~demoted;
     target.learners = (target.learners & ~promoted) | demoted;
     target.promote = (target.promote & ~promoted) | demoted;
-    next_make(core, &target, next);
+    make_next_membership(core, &target, next);
     return (promoted | demoted) != 0 || disk_ids_differ(next, &core->membership);
 }
 
@@ -315,13 +317,14 @@ void dgraft_core_members_progress(struct step *step)
     if (core->change_pending && core->membership.outgoing == 0) { /* its last entry is committed */
         DGRAFT_CORE_ASSERT(core->membership.index >= core->change_index);
         core->change_pending = false;
-        answer(step, core->change_id, DGRAFT_OUTCOME_DONE);
+        answer_change(step, core->change_id, DGRAFT_OUTCOME_DONE);
     }
     if (!dgraft_node_set_has(dgraft_core_voters(core), core->config.self)) {
         leave_when_told(step);
-    } else if (!next_wanted(core, &next)) {
+    } else if (!plan_next_membership(core, &next)) {
         core->members_due = core->departing != 0; /* only removed nodes may be left to tell */
     } else if (!step->write_entries && core->transfer.target == 0) {
-        append(step, &next); /* otherwise later: a step has one WRITE, and a transfer needs a log that stands still */
+        append_membership(
+            step, &next); /* otherwise later: a step has one WRITE, and a transfer needs a log that stands still */
     }
 }

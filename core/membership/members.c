@@ -8,7 +8,7 @@
 #include <string.h>
 
 /* Adapts the timers that depend on the members. */
-static void clocks_set(struct dgraft_core *core)
+static void adapt_timers(struct dgraft_core *core)
 {
     if (core->role == DGRAFT_ROLE_FOLLOWER) {
         dgraft_core_election_extend(core); /* only voters may campaign, and this node may have become one */
@@ -21,7 +21,7 @@ static void clocks_set(struct dgraft_core *core)
 }
 
 /* Returns the members that this membership gives another disk id. */
-static dgraft_node_set replaced(const struct dgraft_core *core, const struct dgraft_membership *membership)
+static dgraft_node_set replaced_members(const struct dgraft_core *core, const struct dgraft_membership *membership)
 {
     dgraft_node_set set = 0;
     for (uint32_t i = 0; i < core->peer_count; i++) {
@@ -43,10 +43,11 @@ void dgraft_core_members_set(struct dgraft_core *core, const struct dgraft_membe
     core->membership = *membership;
     /* If a node is added under the id of a removed one, or with another disk id, it is a new node. Progress that was
      * recorded for its predecessor must not count for it, above all the entries that it had stored. */
-    const dgraft_node_set again = (core->departing & dgraft_membership_all(membership)) | replaced(core, membership);
+    const dgraft_node_set again =
+        (core->departing & dgraft_membership_all(membership)) | replaced_members(core, membership);
     dgraft_core_departing_add(core);
     dgraft_core_peers_build(core, again);
-    clocks_set(core);
+    adapt_timers(core);
     core->members_due = true;
 }
 
@@ -60,7 +61,7 @@ void dgraft_core_members_roll_back(struct dgraft_core *core, dgraft_index keep)
     core->membership = core->before;
     core->before = (struct dgraft_membership){.index = 0};
     dgraft_core_peers_build(core, 0);
-    clocks_set(core);
+    adapt_timers(core);
 }
 
 /* Returns whether the membership without the entries after `keep` is known. It always is, unless an append contradicts

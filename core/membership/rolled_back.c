@@ -35,12 +35,12 @@ void dgraft_core_check_rollback(struct step *step, struct peer *peer, const stru
     if (!proves_loss(peer, refuse)) {
         return;
     }
-    if (peer->lacks_ns == 0) {
-        peer->lacks_ns = core->now_ns;
+    if (peer->log_short_since_ns == 0) {
+        peer->log_short_since_ns = core->now_ns;
     }
 
     /* A node that repairs its log may ask all other members first. Each of them gets an election timeout. */
-    if (core->now_ns - peer->lacks_ns < (core->peer_count + 1) * core->config.election_timeout_ns) {
+    if (core->now_ns - peer->log_short_since_ns < (core->peer_count + 1) * core->config.election_timeout_ns) {
         return;
     }
 

@@ -26,14 +26,14 @@ static void refuse_read(struct step *step, uint64_t id, enum dgraft_outcome why)
         .outcome = why, .of = DGRAFT_OUTCOME_OF_READ, .leader = step->core->leader, .id = id};
 }
 
-static void take(struct dgraft_core *core, struct waiting_read read)
+static void queue_read(struct dgraft_core *core, struct waiting_read read)
 {
     core->reads_count++;
     *read_at(core, core->reads_count - 1) = read;
 }
 
 /* Handles a read at the leader: answers it under a lease, otherwise lets it wait for the next round. */
-static void take_as_leader(struct step *step, uint64_t id)
+static void read_as_leader(struct step *step, uint64_t id)
 {
     struct dgraft_core *core = step->core;
     const dgraft_time_ns lease_until_ns = dgraft_core_lease_until(core);
@@ -44,7 +44,7 @@ static void take_as_leader(struct step *step, uint64_t id)
     }
     /* All entries that earlier leaders committed are before this leader's first entry. */
     const dgraft_index index = dgraft_core_max(core->commit, core->term_start);
-    take(core, (struct waiting_read){.id = id, .index = index, .round = core->round + 1});
+    queue_read(core, (struct waiting_read){.id = id, .index = index, .round = core->round + 1});
     step->consider_reads = true;
 }
 
@@ -60,9 +60,9 @@ void dgraft_core_read(struct step *step)
     } else if (core->reads_count == core->config.reads_max) {
         refuse_read(step, id, DGRAFT_OUTCOME_BUSY);
     } else if (core->role == DGRAFT_ROLE_LEADER) {
-        take_as_leader(step, id);
+        read_as_leader(step, id);
     } else {
-        take(core, (struct waiting_read){.id = id, .index = 0, .round = DGRAFT_CORE_NOT_ASKED});
+        queue_read(core, (struct waiting_read){.id = id, .index = 0, .round = DGRAFT_CORE_NOT_ASKED});
     }
 }
 
@@ -78,7 +78,7 @@ void dgraft_core_reads_answer(struct step *step, uint64_t confirmed, dgraft_inde
 }
 
 /* Answers the followers whose round is confirmed. */
-static void remote_answer(struct step *step, uint64_t confirmed)
+static void answer_followers(struct step *step, uint64_t confirmed)
 {
     struct dgraft_core *core = step->core;
     for (uint32_t i = 0; i < core->peer_count && core->remote_reads > 0; i++) {
@@ -155,7 +155,7 @@ void dgraft_core_reads_progress(struct step *step)
     if (core->commit >= core->term_start) {
         const uint64_t confirmed = dgraft_core_quorum(core, QUORUM_OF_ROUND);
         dgraft_core_reads_answer(step, confirmed, 0);
-        remote_answer(step, confirmed);
+        answer_followers(step, confirmed);
     }
 
     const uint64_t oldest = oldest_round(core);

@@ -17,41 +17,41 @@ static bool fetch_valid(const struct dgraft_message *message)
 }
 
 /* The entries that this node can supply; none if first > last. */
-struct gift {
+struct fetch_range {
     dgraft_index first;
     dgraft_index last;
 };
 
 /* Finds the first requested entries that are neither compacted nor damaged here, and on disk. On a node that repairs
  * its log, all entries were on disk when it started, even those after the damage. */
-static struct gift gift_for(const struct dgraft_core *core, const struct dgraft_fetch *fetch)
+static struct fetch_range available_range(const struct dgraft_core *core, const struct dgraft_fetch *fetch)
 {
-    struct gift gift = {.first = dgraft_core_max(fetch->first, core->compacted.index + 1)};
-    gift.last = dgraft_core_min(fetch->last, core->repairing ? core->last.index : core->durable);
+    struct fetch_range range = {.first = dgraft_core_max(fetch->first, core->compacted.index + 1)};
+    range.last = dgraft_core_min(fetch->last, core->repairing ? core->last.index : core->durable);
     for (uint32_t i = 0; i < core->damage_count; i++) {
         const struct dgraft_damage *damage = &core->damage[i].damage;
-        if (damage->last < gift.first || damage->first > gift.last) {
+        if (damage->last < range.first || damage->first > range.last) {
             continue;
         }
-        if (damage->first > gift.first) {
-            gift.last = damage->first - 1;
+        if (damage->first > range.first) {
+            range.last = damage->first - 1;
             break;
         }
-        gift.first = damage->last + 1;
+        range.first = damage->last + 1;
     }
-    return gift;
+    return range;
 }
 
 /* Returns the result as far as the core knows it. If the anchor is before the known runs of terms, the host must
  * compare its term. */
 static enum dgraft_fetch_verdict verdict_of(const struct dgraft_core *core, const struct dgraft_fetch *fetch,
-                                            struct gift gift)
+                                            struct fetch_range range)
 {
     const dgraft_term known = dgraft_core_term_at(core, fetch->anchor.index);
     if (fetch->anchor.index > core->last.index || (known != 0 && known != fetch->anchor.term)) {
         return DGRAFT_FETCH_HAVE_NOT; /* without the anchor, the entries here may be others (Log Matching [§3.5]) */
     }
-    if (gift.first <= gift.last) {
+    if (range.first <= range.last) {
         return DGRAFT_FETCH_HAVE;
     }
     return fetch->first <= core->compacted.index ? DGRAFT_FETCH_COMPACTED : DGRAFT_FETCH_DAMAGED;
@@ -71,10 +71,10 @@ void dgraft_core_recv_fetch(struct step *step, struct peer *peer, const struct d
         return;
     }
 
-    const struct gift gift = gift_for(core, fetch);
-    const enum dgraft_fetch_verdict verdict = verdict_of(core, fetch, gift);
+    const struct fetch_range range = available_range(core, fetch);
+    const enum dgraft_fetch_verdict verdict = verdict_of(core, fetch, range);
     if (peer != NULL) {
-        peer->lacks_ns = 0; /* the peer is repairing what it lacks */
+        peer->log_short_since_ns = 0; /* the peer is repairing what it lacks */
         if (verdict != DGRAFT_FETCH_HAVE && fetch->first <= core->compacted.index && core->role == DGRAFT_ROLE_LEADER) {
             peer->snapshot_wanted = true; /* it lacks entries that it once acknowledged, or its log differs */
             step->consider_sends = true;
@@ -86,11 +86,11 @@ void dgraft_core_recv_fetch(struct step *step, struct peer *peer, const struct d
     send->message.u.fetch_answer =
         (struct dgraft_fetch_answer){.verdict = verdict, .first = fetch->first, .anchor = fetch->anchor};
     if (verdict == DGRAFT_FETCH_HAVE) {
-        send->message.u.fetch_answer.first = gift.first;
-        send->last.index = gift.last;
+        send->message.u.fetch_answer.first = range.first;
+        send->last.index = range.last;
 
         /* The receiver may store the committed ones without the rest (recv_fetch_answer.c). */
-        const dgraft_index committed = dgraft_core_min(gift.last, core->commit);
+        const dgraft_index committed = dgraft_core_min(range.last, core->commit);
         send->message.u.fetch_answer.here = (struct dgraft_position){committed, dgraft_core_term_at(core, committed)};
     } else if (verdict == DGRAFT_FETCH_HAVE_NOT && core->role == DGRAFT_ROLE_LEADER) {
         /* Only a leader says where the logs differ. A candidate's log may end early because this term has no leader

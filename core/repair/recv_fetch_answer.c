@@ -122,7 +122,7 @@ void dgraft_core_recv_fetch_answer(struct step *step, const struct dgraft_messag
     case DGRAFT_FETCH_HAVE_NOT:
         asked->have_not |= from;
         if (message->from == core->leader && message->term == core->term) {
-            dgraft_core_repair_not_held(core, answer); /* what a leader lacks is not committed [§3.6.3] */
+            dgraft_core_repair_leader_lacks_anchor(core, answer); /* what a leader lacks is not committed [§3.6.3] */
         }
         return;
     case DGRAFT_FETCH_DAMAGED:

@@ -201,7 +201,7 @@ static bool was_repaired(const struct dgraft_core *core, dgraft_index index, dgr
 /* Checks whether an append shows that the leader's log differs from this one. If so, damaged entries before that point
  * may still equal the leader's, and may have been acknowledged here. All entries up to that point must therefore be
  * replaced in one write. They may not fit into an append, so the node fetches them. */
-static void look_for_conflict(struct dgraft_core *core, const struct dgraft_append *append, dgraft_index intact)
+static void detect_conflict(struct dgraft_core *core, const struct dgraft_append *append, dgraft_index intact)
 {
     if (core->repair_writing || core->conflict_term == core->term) {
         return; /* the damage is about to change, or the conflict with this leader is known already */
@@ -242,7 +242,7 @@ static void look_for_conflict(struct dgraft_core *core, const struct dgraft_appe
  *      ends at entry 2. 1 replies that its log ends there.
  *   2. 1 is elected, and only then does the reply arrive. 2 would believe that the logs differ at entry 2, which both
  *      hold, and truncate the rest without a replacement. */
-static bool said_as_leader(const struct dgraft_core *core, const struct dgraft_fetch_answer *answer)
+static bool was_sent_as_leader(const struct dgraft_core *core, const struct dgraft_fetch_answer *answer)
 {
     return answer->here.index == answer->anchor.index || answer->here.term == core->term;
 }
@@ -250,9 +250,9 @@ static bool said_as_leader(const struct dgraft_core *core, const struct dgraft_f
 /* A leader has all committed entries. If it does not hold the anchor, the anchor is not committed and never will be,
  * because the leader's log only grows, by entries of its own term. Whatever the logs have in common is at or before
  * `here`. */
-void dgraft_core_repair_not_held(struct dgraft_core *core, const struct dgraft_fetch_answer *answer)
+void dgraft_core_repair_leader_lacks_anchor(struct dgraft_core *core, const struct dgraft_fetch_answer *answer)
 {
-    if (!said_as_leader(core, answer)) {
+    if (!was_sent_as_leader(core, answer)) {
         core->ignored++;
         return;
     }
@@ -403,7 +403,7 @@ bool dgraft_core_repair_admits(struct step *step, const struct dgraft_append *ap
         return true; /* an ordinary mismatch */
     }
 
-    look_for_conflict(core, append, intact);
+    detect_conflict(core, append, intact);
     if (prev > intact) {
         refuse_in_repair(core, append, intact, DGRAFT_REFUSE_MISMATCH); /* shows whether the logs differ there */
     } else {
@@ -422,7 +422,7 @@ static void remove_damage(struct dgraft_core *core, uint32_t at)
 
 /* Removes the repaired part from the range of damage at fetch_nth. If a part before it is left, the first repaired
  * entry is its anchor. */
-static void shrink(struct dgraft_core *core)
+static void shrink_damage(struct dgraft_core *core)
 {
     const uint32_t at = core->fetch_nth;
     const struct dgraft_damage whole = core->damage[at].damage;
@@ -448,14 +448,14 @@ static void shrink(struct dgraft_core *core)
 }
 
 /* Handles a durable MEND: its entries are no longer damaged. */
-static void repaired(struct dgraft_core *core)
+static void finish_mend(struct dgraft_core *core)
 {
     core->repair_writing = false;
     if (core->reopen_due) {
         return; /* the storage is being opened again for another reason, which will report the remaining damage */
     }
 
-    shrink(core);
+    shrink_damage(core);
     if (core->fetch_nth >= core->damage_count) {
         core->fetch_nth = 0;
     }
@@ -476,7 +476,7 @@ static void repaired(struct dgraft_core *core)
 
 /* Returns a node to ask that is not a member here; 0: none. If the newest MEMBERSHIP entry is damaged, the leader may
  * not be among the known members. If all are damaged, a candidate is a member, too. */
-static dgraft_node_id outsider(const struct dgraft_core *core)
+static dgraft_node_id unlisted_supplier(const struct dgraft_core *core)
 {
     const dgraft_node_id id = core->leader != 0 ? core->leader : core->candidate;
     return core->slot_of[id] == 0 ? id : 0;
@@ -485,7 +485,7 @@ static dgraft_node_id outsider(const struct dgraft_core *core)
 /* Returns the node to ask now; 0: none is known. After the last one, the turn passes to the next range of damage. */
 static dgraft_node_id next_supplier(struct dgraft_core *core)
 {
-    const dgraft_node_id last = outsider(core);
+    const dgraft_node_id last = unlisted_supplier(core);
     if (core->fetch_slot >= core->peer_count + (last != 0 ? 1 : 0)) {
         core->fetch_slot = 0;
         core->fetch_nth = core->fetch_nth + 1 < core->damage_count ? core->fetch_nth + 1 : 0;
@@ -522,7 +522,7 @@ static void fetch_damage(struct step *step, dgraft_node_id supplier)
 }
 
 /* Sends a FETCH to the next peer, and another to a leader whose log contradicts this one. */
-static void fetch(struct step *step)
+static void send_fetches(struct step *step)
 {
     struct dgraft_core *core = step->core;
     core->fetch_at_ns = dgraft_core_after(core, dgraft_core_resend_interval(core));
@@ -574,10 +574,10 @@ void dgraft_core_repair_progress(struct step *step)
         return;
     }
     if (core->repair_writing && core->durable_seq >= core->repair_seq) {
-        repaired(core);
+        finish_mend(core);
     }
     if (core->damage_count > 0 && !core->repair_writing && core->now_ns >= core->fetch_at_ns) {
-        fetch(step);
+        send_fetches(step);
     }
     if (core->damage_count > 0) {
         remind_leader(step);

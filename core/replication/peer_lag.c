@@ -2,7 +2,7 @@
  * heartbeats. */
 #include "parts.h"
 
-void dgraft_core_peer_lag_tell(struct step *step)
+void dgraft_core_report_lag(struct step *step)
 {
     struct dgraft_core *core = step->core;
     const uint64_t most = core->config.lag_notice_entries;

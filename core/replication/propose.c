@@ -24,7 +24,7 @@ static bool event_valid(const struct dgraft_event_propose *propose)
            propose->kind == DGRAFT_ENTRY_SESSION;
 }
 
-static void accept(struct step *step, uint32_t count, uint64_t bytes)
+static void accept_proposals(struct step *step, uint32_t count, uint64_t bytes)
 {
     struct dgraft_core *core = step->core;
     dgraft_core_emit(step, DGRAFT_ACTION_ACCEPTED)->u.accepted = (struct dgraft_action_accepted){
@@ -94,7 +94,7 @@ enum dgraft_status dgraft_core_propose(struct step *step)
     }
 
     if (count > 0) {
-        accept(step, count, bytes);
+        accept_proposals(step, count, bytes);
     }
     if (count < propose->count) {
         /* A WRITE names one contiguous range of the event's entries, so all after the first refused one are refused,

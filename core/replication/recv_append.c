@@ -118,7 +118,7 @@ static void truncate_to(struct dgraft_core *core, dgraft_index keep)
 }
 
 /* Puts the memberships of the entries after `keep` in force, which were just appended [§4.1]. */
-static void members_take(struct dgraft_core *core, const struct dgraft_append *append, dgraft_index keep)
+static void apply_memberships(struct dgraft_core *core, const struct dgraft_append *append, dgraft_index keep)
 {
     for (uint32_t i = 0; i < append->membership_count; i++) {
         const struct dgraft_membership *membership = &append->memberships[i];
@@ -132,7 +132,7 @@ static void members_take(struct dgraft_core *core, const struct dgraft_append *a
  * to differ, but not at which of several forgotten entries, all of these are replaced in one WRITE: the entries before
  * the difference are the same, and the others conflict. Returns false, and changes nothing, if the append must be
  * ignored. */
-static bool entries_take(struct step *step, const struct dgraft_append *append, dgraft_index *taken)
+static bool store_entries(struct step *step, const struct dgraft_append *append, dgraft_index *taken)
 {
     struct dgraft_core *core = step->core;
     const dgraft_index prev = append->prev.index;
@@ -170,7 +170,7 @@ static bool entries_take(struct step *step, const struct dgraft_append *append, 
 
     *taken = end;
     if (append->membership_count > 0) {
-        members_take(core, append, keep);
+        apply_memberships(core, append, keep);
     }
     return true;
 }
@@ -196,7 +196,7 @@ bool dgraft_core_entries_overwrite(struct step *step, const struct dgraft_append
     return true;
 }
 
-static void append_take(struct step *step, const struct dgraft_append *append)
+static void handle_append(struct step *step, const struct dgraft_append *append)
 {
     struct dgraft_core *core = step->core;
     const dgraft_index prev = append->prev.index;
@@ -217,7 +217,7 @@ static void append_take(struct step *step, const struct dgraft_append *append)
     }
 
     dgraft_index taken = prev;
-    if (append->count > 0 && !entries_take(step, append, &taken)) {
+    if (append->count > 0 && !store_entries(step, append, &taken)) {
         core->ignored++;
         return;
     }
@@ -283,7 +283,7 @@ void dgraft_core_recv_append(struct step *step, const struct dgraft_message *mes
 
     const bool notice = is_commit_notice(core, message);
     dgraft_core_hear_leader(step, message, message->u.append.round);
-    append_take(step, &message->u.append);
+    handle_append(step, &message->u.append);
     if (notice) {
         core->ack_due = false;
     }

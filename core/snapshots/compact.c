@@ -53,15 +53,15 @@ enum dgraft_status dgraft_core_snapshot_made(struct step *step)
     return DGRAFT_OK;
 }
 
-static dgraft_index less(dgraft_index index, uint64_t by)
+static dgraft_index index_minus(dgraft_index index, uint64_t by)
 {
     return index > by ? index - by : 0;
 }
 
 /* Returns the index up to which no live follower needs the log, within the limit for slow followers. */
-static dgraft_index spared(const struct dgraft_core *core)
+static dgraft_index needed_by_no_follower(const struct dgraft_core *core)
 {
-    const dgraft_index floor = less(core->snapshot.position.index, core->config.compact_slow_max);
+    const dgraft_index floor = index_minus(core->snapshot.position.index, core->config.compact_slow_max);
     dgraft_index least = core->snapshot.position.index;
     for (uint32_t i = 0; i < core->peer_count; i++) {
         const struct peer *peer = &core->peers[i];
@@ -74,7 +74,7 @@ static dgraft_index spared(const struct dgraft_core *core)
 }
 
 /* Returns the index up to which the log is compacted even if a follower still needs it. */
-static dgraft_index too_heavy(const struct dgraft_core *core)
+static dgraft_index forced_compaction(const struct dgraft_core *core)
 {
     const dgraft_index last = core->snapshot.position.index;
     return core->keeps_no_tail ? last : dgraft_core_min(core->tail_begins, last);
@@ -93,14 +93,14 @@ void dgraft_core_compact(struct step *step)
         core->snapshot_ahead = (struct dgraft_snapshot){.size = 0};
     }
 
-    const dgraft_index heavy = too_heavy(core);
+    const dgraft_index heavy = forced_compaction(core);
     const uint64_t tail = core->keeps_long_tail ? UINT64_MAX : core->config.compact_tail;
-    dgraft_index target = dgraft_core_max(less(core->snapshot.position.index, tail), heavy);
+    dgraft_index target = dgraft_core_max(index_minus(core->snapshot.position.index, tail), heavy);
     if (target <= core->compacted.index) {
         return;
     }
     if (core->role == DGRAFT_ROLE_LEADER) {
-        target = dgraft_core_max(dgraft_core_min(target, spared(core)), heavy);
+        target = dgraft_core_max(dgraft_core_min(target, needed_by_no_follower(core)), heavy);
     }
 
     dgraft_term term = dgraft_core_term_at(core, target);

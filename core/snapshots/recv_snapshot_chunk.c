@@ -23,7 +23,7 @@ bool dgraft_core_chunk_valid(const struct dgraft_message *message)
     return chunk->offset < chunk->snapshot.size && chunk->bytes <= chunk->snapshot.size - chunk->offset;
 }
 
-static void ack(struct dgraft_core *core, const struct dgraft_snapshot *snapshot, uint64_t offset)
+static void acknowledge_chunks(struct dgraft_core *core, const struct dgraft_snapshot *snapshot, uint64_t offset)
 {
     core->snapshot_ack_due = true;
     core->snapshot_ack = (struct dgraft_snapshot_ack){.snapshot = *snapshot, .offset = offset};
@@ -41,7 +41,7 @@ void dgraft_core_snapshot_reply(struct step *step)
 
 /* Returns whether a chunk of another snapshot should replace the one being received. A late chunk of an older snapshot
  * from the same leader must not discard the newer one. */
-static bool replaces(const struct dgraft_core *core, const struct dgraft_message *message)
+static bool replaces_receiving(const struct dgraft_core *core, const struct dgraft_message *message)
 {
     const struct dgraft_snapshot_chunk *chunk = &message->u.snapshot_chunk;
     if (core->chunk_writes != 0) {
@@ -73,7 +73,8 @@ void dgraft_core_chunk_write(struct step *step, const struct dgraft_snapshot_chu
 {
     struct dgraft_core *core = step->core;
     if (chunk->offset != core->received_next || core->chunk_writes == DGRAFT_CORE_CHUNKS) {
-        ack(core, &core->receiving, core->received); /* a copy, a chunk after a lost one, or the disk is behind */
+        acknowledge_chunks(core, &core->receiving,
+                           core->received); /* a copy, a chunk after a lost one, or the disk is behind */
         return;
     }
     dgraft_core_emit(step, DGRAFT_ACTION_SNAPSHOT_STORE)->u.snapshot_store = (struct dgraft_action_snapshot_store){
@@ -82,18 +83,18 @@ void dgraft_core_chunk_write(struct step *step, const struct dgraft_snapshot_chu
     core->chunk_writes++;
 }
 
-static void chunk_take(struct step *step, const struct dgraft_message *message)
+static void handle_chunk(struct step *step, const struct dgraft_message *message)
 {
     struct dgraft_core *core = step->core;
     const struct dgraft_snapshot_chunk *chunk = &message->u.snapshot_chunk;
     const struct dgraft_snapshot *snapshot = &chunk->snapshot;
     if (!dgraft_snapshot_equal(snapshot, &core->receiving)) {
-        if (!replaces(core, message)) {
+        if (!replaces_receiving(core, message)) {
             core->ignored++;
             return;
         }
         if (chunk->offset != 0) {
-            ack(core, snapshot, 0); /* request the snapshot from its beginning */
+            acknowledge_chunks(core, snapshot, 0); /* request the snapshot from its beginning */
             return;
         }
         dgraft_core_receiving_begin(core, snapshot);
@@ -140,7 +141,7 @@ void dgraft_core_recv_snapshot_chunk(struct step *step, const struct dgraft_mess
     /* The snapshot is of use if it has entries that are not committed here, or that are damaged. */
     const bool mends = core->damage_count > 0 && position.index >= core->damage[0].damage.first;
     if (position.index > core->commit || mends) {
-        chunk_take(step, message);
+        handle_chunk(step, message);
         return;
     }
 
@@ -173,7 +174,7 @@ enum dgraft_status dgraft_core_snapshot_stored(struct step *step)
         if (core->chunk_writes > 0) {
             core->chunk_writes--;
         }
-        ack(core, &core->receiving, stored->offset);
+        acknowledge_chunks(core, &core->receiving, stored->offset);
     }
 
     core->received = stored->offset;

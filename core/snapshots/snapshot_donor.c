@@ -56,7 +56,7 @@ void dgraft_core_snapshot_offer(struct step *step, const struct dgraft_message *
     }
 }
 
-void dgraft_core_snapshot_go_on(struct step *step, const struct dgraft_message *message)
+void dgraft_core_recv_donor_ack(struct step *step, const struct dgraft_message *message)
 {
     struct dgraft_core *core = step->core;
     const struct dgraft_snapshot_ack *ack = &message->u.snapshot_ack;

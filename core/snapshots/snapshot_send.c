@@ -15,7 +15,7 @@ bool dgraft_core_needs_snapshot(const struct dgraft_core *core, const struct pee
     return peer->next <= core->compacted.index || (peer->snapshot_wanted && core->snapshot.position.index != 0);
 }
 
-static void begin(const struct dgraft_core *core, struct peer *peer)
+static void begin_snapshot_transfer(const struct dgraft_core *core, struct peer *peer)
 {
     peer->snapshot_index = core->snapshot.position.index;
     peer->snapshot_digest = core->snapshot.digest;
@@ -43,7 +43,7 @@ static uint32_t chunk_bytes(const struct dgraft_core *core, uint64_t offset)
 
 /* If there was no progress for a while, regards the chunks in flight as lost. If everything is stored, but the follower
  * has not reported that it installed the snapshot, sends the last bytes again, to make it reply. */
-static void look_again(struct step *step, struct peer *peer)
+static void repeat_if_late(struct step *step, struct peer *peer)
 {
     const struct dgraft_core *core = step->core;
     const uint64_t size = core->snapshot.size;
@@ -72,9 +72,9 @@ void dgraft_core_snapshots_send(struct step *step)
             continue;
         }
         if (peer->snapshot_index != core->snapshot.position.index || peer->snapshot_digest != core->snapshot.digest) {
-            begin(core, peer); /* it was sent none yet, or one that a newer snapshot has replaced */
+            begin_snapshot_transfer(core, peer); /* it was sent none yet, or one that a newer snapshot has replaced */
         }
-        look_again(step, peer);
+        repeat_if_late(step, peer);
         const uint64_t chunk = core->config.snapshot_chunk_bytes;
         const uint64_t window = peer->snapshot_slow ? chunk : DGRAFT_CORE_CHUNKS * chunk;
         while (peer->snapshot_sent < core->snapshot.size && peer->snapshot_sent - peer->snapshot_acked < window) {

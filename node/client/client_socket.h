@@ -18,7 +18,7 @@ struct client_socket {
     struct dgraft_address watched; /* the leader's presumed address; the transport reports if its port is closed */
     dgraft_time_ns port_tested_at_ns; /* when a datagram was last sent there only to cause such a report */
     bool was_refused;                 /* there has been one */
-    unsigned singly_left;             /* so many more requests leave in no batch */
+    unsigned singly_left;             /* so many more requests are sent unbatched */
 };
 
 struct client_keys {

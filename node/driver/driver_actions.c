@@ -39,7 +39,7 @@ static void take_write(struct dgraft_driver *driver, const struct dgraft_action_
     } else if (write->made == DGRAFT_ENTRY_MEMBERSHIP) {
         dgraft_changes_encode(&driver->requests, write, driver->scratch.named);
         named = driver->scratch.named;
-    } else if (write->entry_term != 0 && dgraft_forwarder_is_stepped(&driver->forwarder)) {
+    } else if (write->entry_term != 0 && dgraft_forwarder_is_proposing(&driver->forwarder)) {
         dgraft_forwarder_encode(&driver->forwarder, write);
     } else if (write->entry_term != 0) {
         dgraft_proposals_encode(&driver->requests, write);
@@ -156,7 +156,7 @@ static void carry_out(struct dgraft_driver *driver, const struct dgraft_action *
         if (action->u.outcome.outcome == DGRAFT_OUTCOME_NOT_LEADER) {
             dgraft_peers_leader_overdue(&driver->peers); /* the caller may have come because the leader is gone */
         }
-        if (!dgraft_forwarder_is_stepped(&driver->forwarder) || action->u.outcome.id != driver->forwarder.intake.id) {
+        if (!dgraft_forwarder_is_proposing(&driver->forwarder) || action->u.outcome.id != driver->forwarder.intake.id) {
             dgraft_requests_take_outcome(&driver->requests, &action->u.outcome);
         }
         break;

@@ -15,8 +15,8 @@
 /* How many files that cannot be continued are kept. */
 #define OLD_MAX 9
 
-static enum dgraft_status refused(const struct dgraft_flight *flight, struct dgraft_why *why, const char *verb,
-                                  int error)
+static enum dgraft_status explain_failure(const struct dgraft_flight *flight, struct dgraft_why *why, const char *verb,
+                                          int error)
 {
     (void)dgraft_why_set(why, DGRAFT_STATUS_IO, "cannot %s the flight record %.300s: %s", verb, flight->path,
                          dgraft_errno_text(error));
@@ -34,11 +34,11 @@ static int open_file(const struct dgraft_flight *flight, enum dgraft_fs_open mod
     return result;
 }
 
-static enum dgraft_status make(struct dgraft_flight *flight, struct dgraft_why *why)
+static enum dgraft_status create_file(struct dgraft_flight *flight, struct dgraft_why *why)
 {
     uint8_t *bytes = calloc(1, FLIGHT_HEADER_BYTES);
     if (bytes == NULL) {
-        return refused(flight, why, "make", ENOMEM);
+        return explain_failure(flight, why, "make", ENOMEM);
     }
 
     int result = flight->file >= 0 ? flight->file : open_file(flight, DGRAFT_FS_CREATE);
@@ -50,11 +50,11 @@ static enum dgraft_status make(struct dgraft_flight *flight, struct dgraft_why *
 
     free(bytes);
     flight->start = 1;
-    return result < 0 ? refused(flight, why, "make", -result) : DGRAFT_OK;
+    return result < 0 ? explain_failure(flight, why, "make", -result) : DGRAFT_OK;
 }
 
 /* Finds a name for a file that cannot be continued: FILE.old, then FILE.old2 and so on. The last one is used again. */
-static void name_old(const struct dgraft_flight *flight, char *old, size_t capacity)
+static void name_old_file(const struct dgraft_flight *flight, char *old, size_t capacity)
 {
     struct dgraft_fs *fs = flight->options.fs;
     (void)snprintf(old, capacity, "%s.old", flight->path);
@@ -69,21 +69,21 @@ static void name_old(const struct dgraft_flight *flight, char *old, size_t capac
 }
 
 /* Renames a file that cannot be continued, and makes a new one. */
-static enum dgraft_status replace(struct dgraft_flight *flight, struct dgraft_why *why)
+static enum dgraft_status replace_file(struct dgraft_flight *flight, struct dgraft_why *why)
 {
     struct dgraft_fs *fs = flight->options.fs;
     const size_t capacity = strlen(flight->path) + sizeof ".old9";
     char *old = malloc(capacity);
     if (old == NULL) {
-        return refused(flight, why, "replace", ENOMEM);
+        return explain_failure(flight, why, "replace", ENOMEM);
     }
 
-    name_old(flight, old, capacity);
+    name_old_file(flight, old, capacity);
     (void)fs->ops->close(fs, flight->file);
     flight->file = -1;
     const int result = fs->ops->rename(fs, flight->path, old);
     free(old);
-    return result < 0 ? refused(flight, why, "rename", -result) : make(flight, why);
+    return result < 0 ? explain_failure(flight, why, "rename", -result) : create_file(flight, why);
 }
 
 /* Counts the events of a block. */
@@ -100,7 +100,7 @@ static uint64_t count_events(const uint8_t *block, uint32_t block_bytes, const s
 }
 
 /* Continues after the newest block, which is left unchanged even if its end is damaged. */
-static enum dgraft_status go_on(struct dgraft_flight *flight, struct dgraft_why *why)
+static enum dgraft_status continue_file(struct dgraft_flight *flight, struct dgraft_why *why)
 {
     struct dgraft_fs *fs = flight->options.fs;
     const struct flight_header *file = &flight->header;
@@ -125,20 +125,20 @@ static enum dgraft_status go_on(struct dgraft_flight *flight, struct dgraft_why 
 
     flight->block_number = newest.number;
     flight->start = newest.start + 1;
-    return got < 0 ? refused(flight, why, "read", (int)-got) : DGRAFT_OK;
+    return got < 0 ? explain_failure(flight, why, "read", (int)-got) : DGRAFT_OK;
 }
 
-static enum dgraft_status take_over(struct dgraft_flight *flight, struct dgraft_why *why)
+static enum dgraft_status adopt_file(struct dgraft_flight *flight, struct dgraft_why *why)
 {
     struct dgraft_fs *fs = flight->options.fs;
     struct flight_header found;
     uint8_t *bytes = flight->buffers[0].bytes;
     const int64_t got = dgraft_file_read_at(fs, flight->file, bytes, FLIGHT_HEADER_BYTES, 0);
     if (got < 0) {
-        return refused(flight, why, "read", (int)-got);
+        return explain_failure(flight, why, "read", (int)-got);
     }
     if (got == 0) {
-        return make(flight, why);
+        return create_file(flight, why);
     }
 
     memset(bytes + got, 0, FLIGHT_HEADER_BYTES - (size_t)got);
@@ -155,20 +155,20 @@ static enum dgraft_status take_over(struct dgraft_flight *flight, struct dgraft_
     }
     if (status != DGRAFT_OK || found.block_bytes != flight->header.block_bytes ||
         found.block_count != flight->header.block_count) {
-        return replace(flight, why);
+        return replace_file(flight, why);
     }
-    return go_on(flight, why);
+    return continue_file(flight, why);
 }
 
 enum dgraft_status dgraft_flight_file_open(struct dgraft_flight *flight, struct dgraft_why *why)
 {
     const int file = open_file(flight, DGRAFT_FS_WRITE);
     if (file == -ENOENT) {
-        return make(flight, why);
+        return create_file(flight, why);
     }
     if (file < 0) {
-        return refused(flight, why, "open", -file);
+        return explain_failure(flight, why, "open", -file);
     }
     flight->file = file;
-    return take_over(flight, why);
+    return adopt_file(flight, why);
 }

@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum go_on { GO_ON = 1, STOP, NO_MEMORY_LEFT };
+enum replay_step { REPLAY_CONTINUE = 1, REPLAY_STOP, REPLAY_NO_MEMORY };
 
 __attribute__((format(printf, 3, 4))) static void find(struct replay *replay, enum dgraft_severity severity,
                                                        const char *format, ...)
@@ -29,10 +29,10 @@ __attribute__((format(printf, 3, 4))) static void find(struct replay *replay, en
     }
 }
 
-static enum go_on stop_at(struct replay *replay, enum dgraft_flight_end end)
+static enum replay_step stop_at(struct replay *replay, enum dgraft_flight_end end)
 {
     replay->summary->end = end;
-    return STOP;
+    return REPLAY_STOP;
 }
 
 /* Allocates memory for a core with this configuration. */
@@ -110,7 +110,7 @@ static struct dgraft_core *make_core(struct replay *replay)
 }
 
 /* Begins a stretch with the state in the block. */
-static enum go_on begin_stretch(struct replay *replay)
+static enum replay_step begin_stretch(struct replay *replay)
 {
     const struct flight_block_header *header = &replay->reader.block_header;
     replay->core = NULL;
@@ -124,13 +124,13 @@ static enum go_on begin_stretch(struct replay *replay)
         (header->fingerprint == replay->fingerprint && header->core_bytes != dgraft_core_size(&header->config))) {
         find(replay, DGRAFT_SEVERITY_DAMAGE, "block %llu: its configuration is invalid",
              (unsigned long long)header->number);
-        return GO_ON;
+        return REPLAY_CONTINUE;
     }
 
     replay->same_core = header->fingerprint == replay->fingerprint;
     replay->has_own_stretch = replay->has_own_stretch || replay->same_core;
     if (!allocate_cores(replay, &header->config)) {
-        return NO_MEMORY_LEFT;
+        return REPLAY_NO_MEMORY;
     }
 
     replay->actions = dgraft_actions_init(replay->actions_memory, &header->config);
@@ -147,35 +147,35 @@ static enum go_on begin_stretch(struct replay *replay)
     if (replay->core != NULL && replay->visitor->stretch != NULL) {
         replay->visitor->stretch(replay->visitor->context, &stretch);
     }
-    return GO_ON;
+    return REPLAY_CONTINUE;
 }
 
 /* Compares the core's state with that of the next block, if it continues the last one. */
-static enum go_on compare_state(struct replay *replay)
+static enum replay_step compare_state(struct replay *replay)
 {
     if (!replay->same_core) {
-        return GO_ON;
+        return REPLAY_CONTINUE;
     }
     if (!read_image(replay)) {
         find(replay, DGRAFT_SEVERITY_DAMAGE, "block %llu: the image of the core after event %llu is damaged",
              (unsigned long long)replay->reader.block_header.number, (unsigned long long)replay->number);
-        return GO_ON;
+        return REPLAY_CONTINUE;
     }
     if (memcmp(replay->core_memory, replay->image, replay->core_bytes) == 0) {
-        return GO_ON;
+        return REPLAY_CONTINUE;
     }
 
     dgraft_flight_describe_state(replay);
     return stop_at(replay, DGRAFT_FLIGHT_DIFFERENCE);
 }
 
-static enum go_on step(struct replay *replay, const uint8_t *bytes, size_t size)
+static enum replay_step replay_event(struct replay *replay, const uint8_t *bytes, size_t size)
 {
     struct dgraft_event *event = &replay->decoded.event;
     const struct dgraft_flight_visitor *visitor = replay->visitor;
     const enum dgraft_status read = dgraft_flight_decode(bytes, size, replay->now_ns, &replay->decoded);
     if (read == DGRAFT_STATUS_NO_MEMORY) {
-        return NO_MEMORY_LEFT;
+        return REPLAY_NO_MEMORY;
     }
     if (read != DGRAFT_OK && !replay->same_core) {
         find(replay, DGRAFT_SEVERITY_NOTE,
@@ -183,13 +183,13 @@ static enum go_on step(struct replay *replay, const uint8_t *bytes, size_t size)
              (unsigned long long)replay->number + 1, replay->reader.block_header.version);
         replay->has_other_events = true;
         replay->core = NULL;
-        return GO_ON;
+        return REPLAY_CONTINUE;
     }
     if (read != DGRAFT_OK) {
         find(replay, DGRAFT_SEVERITY_DAMAGE, "event %llu is unknown to this raftctl: it was recorded by dgraft %.23s",
              (unsigned long long)replay->number + 1, replay->reader.block_header.version);
         replay->core = NULL;
-        return GO_ON;
+        return REPLAY_CONTINUE;
     }
     if (replay->number >= replay->until) {
         return stop_at(replay, DGRAFT_FLIGHT_UNTIL);
@@ -218,10 +218,10 @@ static enum go_on step(struct replay *replay, const uint8_t *bytes, size_t size)
         dgraft_flight_describe_rule(replay, rule);
         return stop_at(replay, DGRAFT_FLIGHT_BROKEN);
     }
-    return GO_ON;
+    return REPLAY_CONTINUE;
 }
 
-static enum go_on compare_actions(struct replay *replay, const uint8_t *bytes, size_t size)
+static enum replay_step compare_actions(struct replay *replay, const uint8_t *bytes, size_t size)
 {
     const uint8_t *end = bytes + size;
     struct flight_recorded_actions recorded = {0};
@@ -232,19 +232,19 @@ static enum go_on compare_actions(struct replay *replay, const uint8_t *bytes, s
         find(replay, DGRAFT_SEVERITY_DAMAGE, "what is recorded of the actions of event %llu is not as it should be",
              (unsigned long long)replay->number);
         replay->core = NULL;
-        return GO_ON;
+        return REPLAY_CONTINUE;
     }
 
     replay->pending = false;
     if (dgraft_get_u32(bytes) == (uint32_t)replay->chain) {
-        return GO_ON;
+        return REPLAY_CONTINUE;
     }
 
     dgraft_flight_describe_actions(replay, &recorded);
     return stop_at(replay, DGRAFT_FLIGHT_DIFFERENCE);
 }
 
-static enum go_on compare_hash(struct replay *replay, const uint8_t *bytes, size_t size)
+static enum replay_step compare_hash(struct replay *replay, const uint8_t *bytes, size_t size)
 {
     if (size == 8 && replay->same_core &&
         dgraft_get_u64(bytes) != dgraft_flight_state_hash(replay->core, replay->core_bytes)) {
@@ -254,26 +254,26 @@ static enum go_on compare_hash(struct replay *replay, const uint8_t *bytes, size
                        (unsigned long long)replay->number);
         return stop_at(replay, DGRAFT_FLIGHT_DIFFERENCE);
     }
-    return GO_ON;
+    return REPLAY_CONTINUE;
 }
 
-static enum go_on take_record(struct replay *replay, const uint8_t *body, size_t size)
+static enum replay_step replay_record(struct replay *replay, const uint8_t *body, size_t size)
 {
     switch (body[0]) {
     case FLIGHT_RECORD_EVENT:
-        return step(replay, body + 1, size - 1);
+        return replay_event(replay, body + 1, size - 1);
     case FLIGHT_RECORD_ACTIONS:
         return compare_actions(replay, body + 1, size - 1);
     case FLIGHT_RECORD_STATE:
         return compare_hash(replay, body + 1, size - 1);
     case FLIGHT_RECORD_CLOSED:
         replay->closed = true;
-        return GO_ON;
+        return REPLAY_CONTINUE;
     default:
         find(replay, DGRAFT_SEVERITY_DAMAGE, "after event %llu stands a record of an unknown kind",
              (unsigned long long)replay->number);
         replay->core = NULL;
-        return GO_ON;
+        return REPLAY_CONTINUE;
     }
 }
 
@@ -306,7 +306,7 @@ static bool end_of_block(struct replay *replay, uint64_t end)
     return header->state == FLIGHT_BLOCK_FULL && !replay->closed;
 }
 
-static enum go_on replay_block(struct replay *replay)
+static enum replay_step replay_block(struct replay *replay)
 {
     const struct flight_reader *reader = &replay->reader;
     const struct flight_block_header *header = &reader->block_header;
@@ -314,30 +314,30 @@ static enum go_on replay_block(struct replay *replay)
     const uint32_t begin = flight_records_begin(header->image_bytes);
     const uint8_t *at = reader->block + dgraft_min(begin, reader->block_bytes);
     const uint8_t *body = NULL;
-    enum go_on what = GO_ON;
+    enum replay_step what = REPLAY_CONTINUE;
     size_t size = 0;
 
     replay->now_ns = header->now_ns;
     replay->pending = false;
     replay->closed = false;
-    while (what == GO_ON && replay->core != NULL &&
+    while (what == REPLAY_CONTINUE && replay->core != NULL &&
            (body = dgraft_flight_record_open(&at, end, reader->block, header->number, &size)) != NULL) {
-        what = take_record(replay, body, size);
+        what = replay_record(replay, body, size);
     }
 
-    if (what == GO_ON) {
+    if (what == REPLAY_CONTINUE) {
         replay->goes_on = end_of_block(replay, (uint64_t)(at - reader->block));
     }
     return what;
 }
 
-static enum go_on next_block(struct replay *replay)
+static enum replay_step next_block(struct replay *replay)
 {
     const struct flight_block_header *header = &replay->reader.block_header;
     const bool same_start = header->start == replay->start;
     if (replay->core != NULL && replay->goes_on && same_start && header->first == replay->number + 1) {
-        const enum go_on what = compare_state(replay);
-        return what == GO_ON ? replay_block(replay) : what;
+        const enum replay_step what = compare_state(replay);
+        return what == REPLAY_CONTINUE ? replay_block(replay) : what;
     }
     if (header->first > replay->until) {
         return stop_at(replay, DGRAFT_FLIGHT_UNTIL);
@@ -348,8 +348,8 @@ static enum go_on next_block(struct replay *replay)
         replay->summary->lost += header->lost;
     }
 
-    const enum go_on what = begin_stretch(replay);
-    if (what != GO_ON || replay->core == NULL) {
+    const enum replay_step what = begin_stretch(replay);
+    if (what != REPLAY_CONTINUE || replay->core == NULL) {
         return what;
     }
     return replay_block(replay);
@@ -358,12 +358,12 @@ static enum go_on next_block(struct replay *replay)
 static enum dgraft_status replay_all(struct replay *replay, struct dgraft_why *why)
 {
     struct flight_reader *reader = &replay->reader;
-    enum go_on what = GO_ON;
+    enum replay_step what = REPLAY_CONTINUE;
     if (reader->unreadable > 0) {
         find(replay, DGRAFT_SEVERITY_DAMAGE, "%u blocks cannot be read at all", reader->unreadable);
     }
 
-    for (uint32_t i = 0; i < reader->count && what == GO_ON; i++) {
+    for (uint32_t i = 0; i < reader->count && what == REPLAY_CONTINUE; i++) {
         const enum dgraft_status status = dgraft_flight_reader_load(reader, i, why);
         if (status == DGRAFT_STATUS_DAMAGED) {
             find(replay, DGRAFT_SEVERITY_NOTE, "block %llu has been overwritten meanwhile: the node is running",
@@ -376,13 +376,13 @@ static enum dgraft_status replay_all(struct replay *replay, struct dgraft_why *w
         what = next_block(replay);
     }
 
-    if (what == GO_ON && replay->core != NULL && replay->goes_on) {
+    if (what == REPLAY_CONTINUE && replay->core != NULL && replay->goes_on) {
         find(replay, DGRAFT_SEVERITY_NOTE,
              "the record is incomplete: the block after event %llu is missing; the file was cut short, or the node had "
              "not written the block yet",
              (unsigned long long)replay->number);
     }
-    if (what == NO_MEMORY_LEFT) {
+    if (what == REPLAY_NO_MEMORY) {
         return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
     }
     if ((replay->summary->events == 0 && replay->others > 0) ||

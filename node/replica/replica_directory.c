@@ -1,4 +1,5 @@
-/* Protects a stored state at a start whose directory is missing or refused. The state may be the only copy of its data. */
+/* Protects a stored state at a start whose directory is missing or refused. The state may be the only copy of its
+ * data. */
 #include "marker_files.h"
 #include "node_private.h"
 #include "only_voter.h"
@@ -39,10 +40,10 @@ static void explain_missing_directory(const struct dgraft_replica *replica, cons
 }
 
 /* Makes the state the first snapshot, with the log after it, so that every later member gets its data. The bookmark
- * spares the state from being loaded again. A state that is known to have data is saved in the program's version, because
- * an older one may have no place for some of it. Returns as dgraft_restore. */
-static enum dgraft_status found_with_state(struct dgraft_replica *replica, struct dgraft_state_machine *machine,
-                                           struct dgraft_why *why)
+ * spares the state from being loaded again. A state that is known to have data is saved in the program's version,
+ * because an older one may have no place for some of it. Returns as dgraft_restore. */
+static enum dgraft_status bootstrap_from_state(struct dgraft_replica *replica, struct dgraft_state_machine *machine,
+                                               struct dgraft_why *why)
 {
     const struct dgraft_replica_options *program = &replica->program;
     struct dgraft_fs *fs = replica->private_options.system->fs;
@@ -81,7 +82,7 @@ static enum reconcile_copy try_founding(struct dgraft_replica *replica, struct d
     if (!dgraft_replica_check_start(replica, why)) {
         return COPY_BLOCKED;
     }
-    const enum dgraft_status status = found_with_state(replica, machine, why);
+    const enum dgraft_status status = bootstrap_from_state(replica, machine, why);
     if (status == DGRAFT_OK) {
         return COPY_MADE;
     }

@@ -497,7 +497,7 @@ enum dgraft_status dgraft_loop_start(struct node_loop *loop)
                                            .publish_status = publish_status,
                                            .context = loop,
                                            .snapshot_calls = loop->variant.snapshot_calls};
-    dgraft_driver_let_in(loop->driver, &threads);
+    dgraft_driver_set_threads(loop->driver, &threads);
     publish_status(loop);
     loop->background.worked = note_file_work;
     loop->background.worked_context = loop;
@@ -537,7 +537,7 @@ void dgraft_loop_stop(struct node_loop *loop)
     loop->turn_due_at_ns = 0;
     (void)pthread_mutex_unlock(&loop->turn);
     inside = loop; /* waiting requests are answered on the thread that closes */
-    dgraft_driver_let_in(loop->driver, &(struct driver_threads){0});
+    dgraft_driver_set_threads(loop->driver, &(struct driver_threads){0});
 }
 
 void dgraft_loop_close(struct node_loop *loop)

@@ -7,13 +7,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SLICE_BYTES ((size_t)1024 * 1024)
-#define FRONT_BYTES ((size_t)64 * 1024) /* usually enough for the members and sessions */
+#define SLICE_BYTES    ((size_t)1024 * 1024)
+#define PREAMBLE_BYTES ((size_t)64 * 1024) /* usually enough for the members and sessions */
 
 bool dgraft_loader_begin(struct snapshot_loader *loader, const struct dgraft_state_machine *machine,
                          const struct dgraft_snapshot *snapshot)
 {
-    const size_t size = dgraft_min_size(snapshot->size, machine != NULL ? SLICE_BYTES : FRONT_BYTES);
+    const size_t size = dgraft_min_size(snapshot->size, machine != NULL ? SLICE_BYTES : PREAMBLE_BYTES);
     *loader = (struct snapshot_loader){.machine = machine,
                                        .snapshot = *snapshot,
                                        .bytes = malloc(size + 1),
@@ -25,21 +25,21 @@ bool dgraft_loader_begin(struct snapshot_loader *loader, const struct dgraft_sta
 
 /* Members and sessions take more than was read, so all of them are read again. Their size is limited by the largest
  * number of sessions; a snapshot that claims more is refused before memory is allocated for it. */
-static enum loader_step more_front(struct snapshot_loader *loader, uint64_t front)
+static enum loader_step grow_preamble(struct snapshot_loader *loader, uint64_t preamble_bytes)
 {
-    if (front > loader->snapshot.size || front > SNAPSHOT_STATE_FRONT_MAX + SESSIONS_ENCODED_MAX) {
+    if (preamble_bytes > loader->snapshot.size || preamble_bytes > SNAPSHOT_STATE_FRONT_MAX + SESSIONS_ENCODED_MAX) {
         loader->refusal = DGRAFT_REFUSAL_LENGTH;
         return LOADER_REFUSED;
     }
 
-    uint8_t *larger = realloc(loader->bytes, (size_t)front);
+    uint8_t *larger = realloc(loader->bytes, (size_t)preamble_bytes);
     if (larger == NULL) {
         return LOADER_NO_MEMORY;
     }
 
     loader->bytes = larger;
-    loader->capacity = (size_t)front;
-    loader->size = (size_t)front;
+    loader->capacity = (size_t)preamble_bytes;
+    loader->size = (size_t)preamble_bytes;
     return LOADER_MORE;
 }
 
@@ -49,7 +49,7 @@ static bool reads_by_itself(const struct dgraft_state_machine *machine)
 }
 
 /* Reads the members and sessions. Returns DONE if they are complete, and the state machine is ready for its part. */
-static enum loader_step take_front(struct snapshot_loader *loader)
+static enum loader_step parse_preamble(struct snapshot_loader *loader)
 {
     const struct dgraft_snapshot *snapshot = &loader->snapshot;
     struct snapshot_state *state = &loader->state;
@@ -61,9 +61,9 @@ static enum loader_step take_front(struct snapshot_loader *loader)
         return LOADER_REFUSED;
     }
 
-    const uint64_t front = dgraft_snapshot_front_bytes(loader->bytes);
-    if (front > loader->size) {
-        return more_front(loader, front);
+    const uint64_t preamble_bytes = dgraft_snapshot_front_bytes(loader->bytes);
+    if (preamble_bytes > loader->size) {
+        return grow_preamble(loader, preamble_bytes);
     }
 
     loader->refusal =
@@ -105,22 +105,23 @@ void dgraft_loader_limit(struct snapshot_loader *loader, size_t piece_max)
 
 enum loader_step dgraft_loader_take(struct snapshot_loader *loader)
 {
-    size_t front = 0;
+    size_t preamble_bytes = 0;
     if (loader->loading == NULL) {
-        const enum loader_step step = take_front(loader);
+        const enum loader_step step = parse_preamble(loader);
         if (step != LOADER_DONE || loader->loading == NULL) {
             return step;
         }
-        front = loader->state.front_bytes;
+        preamble_bytes = loader->state.front_bytes;
     }
 
-    const size_t piece = dgraft_min_size(loader->size - front, loader->piece_max);
+    const size_t piece = dgraft_min_size(loader->size - preamble_bytes, loader->piece_max);
     errno = 0;
-    if (piece > 0 && !dgraft_machine_load_piece(loader->machine, loader->loading, loader->bytes + front, piece)) {
+    if (piece > 0 &&
+        !dgraft_machine_load_piece(loader->machine, loader->loading, loader->bytes + preamble_bytes, piece)) {
         return errno == ENOMEM ? LOADER_MACHINE_MEMORY : LOADER_MACHINE;
     }
 
-    loader->at += front + piece;
+    loader->at += preamble_bytes + piece;
     plan_read(loader);
     return loader->size > 0 ? LOADER_MORE : LOADER_DONE;
 }

@@ -62,7 +62,7 @@ struct dgraft_lane {
     struct dgraft_path path;
     struct outgoing *first; /* messages under way, the oldest first */
     uint32_t message_count;
-    uint32_t singly_left;                          /* so many more pieces leave in no batch */
+    uint32_t singly_left;                          /* so many more pieces are sent unbatched */
     uint64_t round_bytes;                          /* bytes sent since the oldest message became the oldest */
     size_t memory_bytes;                           /* memory used by its messages */
     size_t unacknowledged_bytes;                   /* of pieces that were sent and are not acknowledged */

@@ -29,7 +29,7 @@ struct dgraft_source {
     bool peer;
     dgraft_time_ns heard_ns;
     uint32_t incoming_count;
-    uint32_t singly_left;            /* so many more acknowledgements leave in no batch */
+    uint32_t singly_left;            /* so many more acknowledgements are sent unbatched */
     uint32_t finished_count;         /* never reset; the ring holds the newest FINISHED_MAX */
     uint64_t finished[FINISHED_MAX]; /* numbers of completed messages */
 };
@@ -62,8 +62,8 @@ static void bit_set(uint64_t *bits, uint32_t at)
     bits[at / 64] |= UINT64_C(1) << (at % 64);
 }
 
-/* Finds a source and moves it to the front of the list. A caller's pieces must not end up in a client's message, which has
- * more rights. */
+/* Finds a source and moves it to the front of the list. A caller's pieces must not end up in a client's message, which
+ * has more rights. */
 static struct dgraft_source *find_source(struct dgraft_fragments *fragments, const struct dgraft_address *address,
                                          uint64_t stream)
 {

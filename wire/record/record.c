@@ -140,7 +140,7 @@ static enum dgraft_refusal check_header(const uint8_t *bytes, size_t size, struc
 }
 
 /* Checks what follows the header of a complete record: the zeros, and the session fields. */
-static enum dgraft_refusal check_behind(const uint8_t *bytes, size_t whole, uint32_t payload_bytes)
+static enum dgraft_refusal check_padding_and_session(const uint8_t *bytes, size_t whole, uint32_t payload_bytes)
 {
     const uint8_t *payload = bytes + DGRAFT_RECORD_HEADER_BYTES;
     for (const uint8_t *at = payload + payload_bytes; at < bytes + whole; at++) {
@@ -152,7 +152,7 @@ static enum dgraft_refusal check_behind(const uint8_t *bytes, size_t whole, uint
 }
 
 /* Fills in the fields that are not part of the entry. */
-static void fill_in(const uint8_t *bytes, struct dgraft_record *out)
+static void fill_record_fields(const uint8_t *bytes, struct dgraft_record *out)
 {
     out->tag = dgraft_record_tag(bytes);
     out->flags = dgraft_record_flags(bytes);
@@ -164,7 +164,7 @@ enum dgraft_refusal dgraft_record_decode_header(const uint8_t *bytes, size_t siz
 {
     const enum dgraft_refusal refusal = check_header(bytes, size, &out->entry);
     if (refusal == DGRAFT_ACCEPT) {
-        fill_in(bytes, out);
+        fill_record_fields(bytes, out);
     }
     return refusal;
 }
@@ -186,7 +186,7 @@ enum dgraft_refusal dgraft_record_check(const uint8_t *bytes, size_t size, struc
     }
 
     *consumed = whole;
-    return check_behind(bytes, whole, payload_bytes);
+    return check_padding_and_session(bytes, whole, payload_bytes);
 }
 
 enum dgraft_refusal dgraft_record_check_covered(const uint8_t *bytes, size_t size, struct dgraft_entry *out,
@@ -197,7 +197,7 @@ enum dgraft_refusal dgraft_record_check_covered(const uint8_t *bytes, size_t siz
         return refusal;
     }
     *consumed = dgraft_record_bytes(out->payload_bytes);
-    return size < *consumed ? DGRAFT_REFUSAL_SHORT : check_behind(bytes, *consumed, out->payload_bytes);
+    return size < *consumed ? DGRAFT_REFUSAL_SHORT : check_padding_and_session(bytes, *consumed, out->payload_bytes);
 }
 
 /* Returns whether a complete record, whose payload size, index and term are possible, is a command that
@@ -276,7 +276,7 @@ enum dgraft_refusal dgraft_record_decode(const uint8_t *bytes, size_t size, stru
     if (refusal != DGRAFT_ACCEPT) {
         return refusal;
     }
-    fill_in(bytes, out);
+    fill_record_fields(bytes, out);
     out->payload = bytes + DGRAFT_RECORD_HEADER_BYTES;
     if (consumed != NULL) {
         *consumed = whole;
@@ -287,6 +287,6 @@ enum dgraft_refusal dgraft_record_decode(const uint8_t *bytes, size_t size, stru
 void dgraft_record_view(const uint8_t *bytes, struct dgraft_record *out)
 {
     fill_entry(bytes, &out->entry);
-    fill_in(bytes, out);
+    fill_record_fields(bytes, out);
     out->payload = bytes + DGRAFT_RECORD_HEADER_BYTES;
 }

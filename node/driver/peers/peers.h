@@ -265,8 +265,8 @@ uint64_t dgraft_peers_fingerprint(const struct peers *peers);
 /* Takes what a storage that was just opened says about its cluster. */
 void dgraft_peers_load_cluster(struct peers *peers, const struct dgraft_found *found);
 /* Handles an ABOUT, and answers it. */
-void dgraft_peers_take_about(struct peers *peers, const struct dgraft_frame *frame,
-                             const struct dgraft_address *source);
+void dgraft_peers_handle_about(struct peers *peers, const struct dgraft_frame *frame,
+                               const struct dgraft_address *source);
 /* Returns when a node's current process was first heard, which is soon after its start unless this node started later;
  * 0: its version does not tell processes apart. */
 dgraft_time_ns dgraft_peers_started_at(const struct peers *peers, dgraft_node_id id);
@@ -344,8 +344,8 @@ bool dgraft_peers_says_removed(const struct peers *peers, dgraft_node_id id);
 /* Returns the other members that have said lately that they cannot store or vote. */
 dgraft_node_set dgraft_peers_unfit(const struct peers *peers);
 bool dgraft_peers_says_wrong(const struct peers *peers, dgraft_node_id id);
-/* Returns whether no member has reported a reason to avoid leading. One that has should not be the only follower with the
- * newest entries, or the next election would wait for it. */
+/* Returns whether no member has reported a reason to avoid leading. One that has should not be the only follower with
+ * the newest entries, or the next election would wait for it. */
 bool dgraft_peers_would_all_lead(const struct peers *peers);
 
 /* peers_handover.c */

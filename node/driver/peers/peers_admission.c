@@ -201,8 +201,8 @@ static void watch_beginning(struct peers *peers)
     }
 }
 
-/* Returns the cluster fingerprint, and reads it from the log if it is not known yet: its entry may have been damaged when
- * the first commit was known, and be readable again. */
+/* Returns the cluster fingerprint, and reads it from the log if it is not known yet: its entry may have been damaged
+ * when the first commit was known, and be readable again. */
 static uint64_t load_fingerprint(struct peers *peers)
 {
     struct admission_state *admission = &peers->admission;
@@ -567,7 +567,8 @@ static void send_answer(struct peers *peers, dgraft_node_id id, const struct dgr
     }
 }
 
-void dgraft_peers_take_about(struct peers *peers, const struct dgraft_frame *frame, const struct dgraft_address *source)
+void dgraft_peers_handle_about(struct peers *peers, const struct dgraft_frame *frame,
+                               const struct dgraft_address *source)
 {
     const dgraft_node_id id = frame->header.from;
     dgraft_peers_note_sender(peers, id, source);

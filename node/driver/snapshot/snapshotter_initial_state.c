@@ -1,7 +1,7 @@
 /* Protects data that a stored state may have had before its first start, and that no snapshot has yet.
  *
- * An only member saves its state when it founds a cluster, and its log begins after that. But the save may have failed, and
- * version 0.3.0 made none. Then the log begins at entry 1, and yet is not the whole history. unsaved.mark says so:
+ * An only member saves its state when it founds a cluster, and its log begins after that. But the save may have failed,
+ * and version 0.3.0 made none. Then the log begins at entry 1, and yet is not the whole history. unsaved.mark says so:
  *   - the state is saved as soon as possible; until then it is not cleared, and no member is added
  *   - afterwards entry 1 is compacted, so that a new member gets the snapshot
  *   - a restore needs a snapshot to begin with
@@ -44,8 +44,8 @@ static bool needs_initial_state(const struct snapshotter *snapshotter, const str
  *   `is_empty` has vouched for the state     EMPTY, which the applier marks later
  *   otherwise                                UNSAVED
  *
- * A start without a bookmark has asked `is_empty`, or cleared the state. If the initial state cannot be marked, the next
- * start assumes data, unless the state is lost by then. */
+ * A start without a bookmark has asked `is_empty`, or cleared the state. If the initial state cannot be marked, the
+ * next start assumes data, unless the state is lost by then. */
 void dgraft_snapshotter_mark_initial_state(struct snapshotter *snapshotter, const struct dgraft_found *found)
 {
     struct base *base = snapshotter->base;
@@ -75,22 +75,22 @@ void dgraft_snapshotter_mark_initial_state(struct snapshotter *snapshotter, cons
     }
 }
 
-bool dgraft_first_is_missing(const struct snapshotter *snapshotter)
+bool dgraft_initial_snapshot_is_missing(const struct snapshotter *snapshotter)
 {
     return snapshotter->base->initial_state == INITIAL_STATE_UNSAVED &&
            dgraft_storage_snapshot(snapshotter->log->storage).position.index == 0;
 }
 
 /* After one attempt, snapshotter_retry.c decides. */
-bool dgraft_first_is_due(const struct snapshotter *snapshotter)
+bool dgraft_initial_snapshot_is_due(const struct snapshotter *snapshotter)
 {
     return snapshotter->base->initial_state == INITIAL_STATE_UNSAVED && snapshotter->making.begun_index == 0 &&
            dgraft_machine_saves(&snapshotter->base->options.machine);
 }
 
-/* This costs only a snapshot's transfer, so it needs no mark: it also helps a cluster of 0.3.0 that began with data, once
- * its members have saved. */
-dgraft_index dgraft_first_tail_begins(const struct snapshotter *snapshotter)
+/* This costs only a snapshot's transfer, so it needs no mark: it also helps a cluster of 0.3.0 that began with data,
+ * once its members have saved. */
+dgraft_index dgraft_initial_snapshot_tail_begins(const struct snapshotter *snapshotter)
 {
     const struct dgraft_state_machine *machine = &snapshotter->base->options.machine;
     const enum initial_state initial_state = snapshotter->base->initial_state;
@@ -110,7 +110,7 @@ bool dgraft_snapshotter_first_event(const struct snapshotter *snapshotter, const
 {
     *event = (struct dgraft_event){.kind = DGRAFT_EVENT_SNAPSHOT};
     event->u.snapshot.snapshot = found->snapshot;
-    event->u.snapshot.tail_begins = dgraft_first_tail_begins(snapshotter);
+    event->u.snapshot.tail_begins = dgraft_initial_snapshot_tail_begins(snapshotter);
     return event->u.snapshot.tail_begins > found->compacted.index && found->snapshot.position.index != 0 &&
            found->damage_count == 0;
 }

@@ -166,7 +166,7 @@ bool dgraft_replica_entered(const struct dgraft_replica *replica);
 bool dgraft_replica_entered_any(void);
 
 /* Notes that this thread saves a view of the replica's state. Unlike the other functions, that holds up no call. */
-void dgraft_replica_enter_apart(struct dgraft_replica *replica);
+void dgraft_replica_set_saving(struct dgraft_replica *replica);
 /* Returns the replica whose function runs on this thread in either way; NULL: none. */
 struct dgraft_replica *dgraft_replica_running(void);
 

@@ -20,11 +20,12 @@ struct cascade {
     bool quiet; /* the nodes that are asked for a pre-vote have heard no leader for long */
     uint32_t count;
     uint32_t done;
-    uint32_t letters[CASCADE_MAX + 1];
+    uint32_t message_ids[CASCADE_MAX + 1];
 };
 
 /* Puts the messages and writes that an event caused in flight. Returns false if there are too many. */
-static bool depart(struct cascade *cascade, uint32_t node, uint32_t new_writes, const struct explore_effects *effects)
+static bool queue_effects(struct cascade *cascade, uint32_t node, uint32_t new_writes,
+                          const struct explore_effects *effects)
 {
     struct explore *explore = cascade->explore;
     struct explore_state *state = cascade->state;
@@ -39,7 +40,7 @@ static bool depart(struct cascade *cascade, uint32_t node, uint32_t new_writes, 
         explore_nodes_message(&explore->nodes, effects->sent[i], &message);
         if (!explore->options.pre_votes_apart && is_pre_vote(&message)) {
             fits = cascade->count < CASCADE_MAX && fits;
-            cascade->letters[cascade->count] = effects->sent[i];
+            cascade->message_ids[cascade->count] = effects->sent[i];
             cascade->count += fits;
         } else if (explore->options.in_order) {
             fits = explore_queue_push(state, explore_queue_message(effects->sent[i])) && fits;
@@ -52,7 +53,7 @@ static bool depart(struct cascade *cascade, uint32_t node, uint32_t new_writes, 
                                       EXPLORE_MESSAGES_MAX);
 }
 
-static bool strike(struct cascade *cascade, uint32_t node, struct explore_event event)
+static bool step_node(struct cascade *cascade, uint32_t node, struct explore_event event)
 {
     struct explore *explore = cascade->explore;
     struct explore_state *state = cascade->state;
@@ -72,30 +73,30 @@ static bool strike(struct cascade *cascade, uint32_t node, struct explore_event 
 
     left -= event.kind == EXPLORE_EVENT_DURABLE ? event.argument : 0;
     if (!explore_history_follow(explore, state, node, former, &effects) ||
-        !depart(cascade, node, writes - left, &effects)) {
+        !queue_effects(cascade, node, writes - left, &effects)) {
         return false;
     }
     if (explore->options.disks_prompt && writes > 0) {
-        return strike(cascade, node, (struct explore_event){EXPLORE_EVENT_DURABLE, writes});
+        return step_node(cascade, node, (struct explore_event){EXPLORE_EVENT_DURABLE, writes});
     }
     return true;
 }
 
-static bool happen(struct cascade *cascade, uint32_t node, struct explore_event event)
+static bool run_cascade(struct cascade *cascade, uint32_t node, struct explore_event event)
 {
     struct explore *explore = cascade->explore;
-    if (!strike(cascade, node, event)) {
+    if (!step_node(cascade, node, event)) {
         return false;
     }
 
     while (cascade->done < cascade->count) {
         struct explore_message message;
-        const uint32_t letter = cascade->letters[cascade->done++];
-        explore_nodes_message(&explore->nodes, letter, &message);
+        const uint32_t message_id = cascade->message_ids[cascade->done++];
+        explore_nodes_message(&explore->nodes, message_id, &message);
         const uint32_t to = message.to - 1u;
         const bool quiet = cascade->quiet && explore_message_asks(&message) &&
                            explore_view_of(explore, cascade->state, to)->hears_leader != 0;
-        if (!strike(cascade, to, (struct explore_event){EXPLORE_EVENT_ARRIVAL, letter << 1 | quiet})) {
+        if (!step_node(cascade, to, (struct explore_event){EXPLORE_EVENT_ARRIVAL, message_id << 1 | quiet})) {
             return false;
         }
     }
@@ -105,12 +106,12 @@ static bool happen(struct cascade *cascade, uint32_t node, struct explore_event 
 bool explore_cascade(struct explore *explore, struct explore_state *state, uint32_t node, struct explore_event event)
 {
     struct cascade cascade = {.explore = explore, .state = state};
-    return happen(&cascade, node, event);
+    return run_cascade(&cascade, node, event);
 }
 
 bool explore_cascade_quiet(struct explore *explore, struct explore_state *state, uint32_t node,
                            struct explore_event event)
 {
     struct cascade cascade = {.explore = explore, .state = state, .quiet = true};
-    return happen(&cascade, node, event);
+    return run_cascade(&cascade, node, event);
 }

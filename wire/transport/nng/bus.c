@@ -31,7 +31,7 @@ struct dgraft_bus {
     nng_listener listener;
     char *listen_name; /* HOST:PORT, if HOST is a name; otherwise NULL */
     const char *listen_scheme;
-    uint64_t look_at_ms;
+    uint64_t poll_at_ms;
     struct dgraft_transport_stats stats;
     struct bus_links links;
 };
@@ -102,11 +102,11 @@ static void follow_host(struct dgraft_bus *bus, const struct dgraft_address *add
     dgraft_bus_url_text(url, listener, bus->local);
     bus->url_changes++;
     for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
-        dgraft_nng_peer_hang_up(&bus->links.of[id - 1].peer); /* look_at_peers dials them */
+        dgraft_nng_peer_hang_up(&bus->links.of[id - 1].peer); /* poll_peers dials them */
     }
 }
 
-/* Uses the addresses that were found for names. A peer that cannot be dialed now is dialed later (look_at_peers). */
+/* Uses the addresses that were found for names. A peer that cannot be dialed now is dialed later (poll_peers). */
 static void names_take(struct dgraft_bus *bus)
 {
     struct dgraft_address address;
@@ -163,17 +163,17 @@ uint32_t dgraft_bus_unanswered(const struct dgraft_transport *transport, dgraft_
     return bus_of_const(transport)->links.of[id - 1].unanswered;
 }
 
-/* Looks after the connections, and finds out which addresses of names work. */
-static void look_at_peers(struct dgraft_bus *bus)
+/* Dials silent peers again, and finds out which addresses of names work. */
+static void poll_peers(struct dgraft_bus *bus)
 {
     const uint64_t now_ms = dgraft_nng_now_ms();
-    if (now_ms < bus->look_at_ms) {
+    if (now_ms < bus->poll_at_ms) {
         return;
     }
 
-    bus->look_at_ms = now_ms + DGRAFT_NNG_LOOK_MS;
-    const struct bus_look look = dgraft_bus_links_look(&bus->links);
-    dgraft_udp_names_judge(bus->names, look.answered, look.connected);
+    bus->poll_at_ms = now_ms + DGRAFT_NNG_POLL_MS;
+    const struct bus_poll_result result = dgraft_bus_links_poll(&bus->links);
+    dgraft_udp_names_judge(bus->names, result.answered, result.connected);
     check_host(bus);
 }
 
@@ -290,7 +290,7 @@ static void bus_flush(struct dgraft_transport *transport)
 {
     struct dgraft_bus *bus = bus_of(transport); /* messages are already in flight */
     names_take(bus);
-    look_at_peers(bus);
+    poll_peers(bus);
 }
 
 static size_t bus_receive(struct dgraft_transport *transport, struct dgraft_datagram *out, size_t count)

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 /* A peer that has missed two beacons on a connection is not reached there. */
-#define QUIET_LOOKS 5u
+#define QUIET_POLLS 5u
 #define QUIET_MS    3000u
 
 int dgraft_bus_links_open(struct bus_links *links, const struct dgraft_bus_options *options)
@@ -61,7 +61,7 @@ enum dgraft_status dgraft_bus_links_dial(struct bus_links *links, dgraft_node_id
 
     const int error = ensure_socket(links, id);
     if (error != 0) {
-        return dgraft_nng_status(error); /* the next look tries again */
+        return dgraft_nng_status(error); /* the next poll tries again */
     }
     return dgraft_nng_peer_dial(&link->peer, link->socket->handle, &links->tls);
 }
@@ -81,21 +81,21 @@ static void count_silence(struct bus_links *links, dgraft_node_id id)
 {
     struct bus_link *link = &links->of[id - 1];
     const bool asked = dgraft_node_set_has(links->asked & links->heard, id);
-    if (asked || link->silent_looks > 0) {
-        link->silent_looks++;
+    if (asked || link->silent_polls > 0) {
+        link->silent_polls++;
     }
     if (asked) {
-        link->unanswered = link->silent_looks;
+        link->unanswered = link->silent_polls;
     }
-    if (link->accepted_looks_left > 0) {
-        link->accepted_looks_left--;
+    if (link->accepted_polls_left > 0) {
+        link->accepted_polls_left--;
     }
 }
 
-struct bus_look dgraft_bus_links_look(struct bus_links *links)
+struct bus_poll_result dgraft_bus_links_poll(struct bus_links *links)
 {
     const uint64_t now_ms = dgraft_nng_now_ms();
-    struct bus_look look = {0};
+    struct bus_poll_result result = {0};
     for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
         struct bus_link *link = &links->of[id - 1];
         count_silence(links, id);
@@ -103,18 +103,18 @@ struct bus_look dgraft_bus_links_look(struct bus_links *links)
             continue;
         }
 
-        dgraft_nng_peer_tend(&link->peer, link->socket->handle, &links->tls, &link->socket->connections,
-                             link->unanswered);
+        dgraft_nng_peer_redial_if_silent(&link->peer, link->socket->handle, &links->tls, &link->socket->connections,
+                                         link->unanswered);
         if (link->answered_ms != 0 && now_ms - link->answered_ms < QUIET_MS) {
-            look.answered |= dgraft_node_set_of(id);
+            result.answered |= dgraft_node_set_of(id);
         }
         if (dgraft_nng_peer_connected(&link->peer, &link->socket->connections)) {
-            look.connected |= dgraft_node_set_of(id);
+            result.connected |= dgraft_node_set_of(id);
         }
     }
 
     links->asked = 0;
-    return look;
+    return result;
 }
 
 static void remember_source(struct bus_source *source, nng_pipe pipe)
@@ -168,7 +168,7 @@ void dgraft_bus_links_heard(struct bus_links *links, dgraft_node_id id, const st
     struct bus_link *link = &links->of[id - 1];
     links->heard |= dgraft_node_set_of(id);
     if (dgraft_address_equal(source, &link->dialed.address)) {
-        link->silent_looks = 0;
+        link->silent_polls = 0;
         link->unanswered = 0;
         links->asked &= ~dgraft_node_set_of(id);
         if (!link->is_at_earlier_address) {
@@ -180,14 +180,14 @@ void dgraft_bus_links_heard(struct bus_links *links, dgraft_node_id id, const st
     /* Any other source is a survey, or an address that was dialed for another peer. */
     if (dgraft_address_equal(source, &link->accepted) || find_accepted(links, source) != NULL) {
         link->accepted = *source;
-        link->accepted_looks_left = QUIET_LOOKS;
+        link->accepted_polls_left = QUIET_POLLS;
     }
 }
 
 /* Returns whether a message on the listening socket reaches a peer. */
 static bool has_dialed_us(struct bus_links *links, const struct bus_link *link)
 {
-    const struct bus_source *source = link->accepted_looks_left > 0 ? find_accepted(links, &link->accepted) : NULL;
+    const struct bus_source *source = link->accepted_polls_left > 0 ? find_accepted(links, &link->accepted) : NULL;
     return source != NULL && nng_socket_id(nng_pipe_socket((nng_pipe){.id = (uint32_t)source->pipe})) > 0;
 }
 
@@ -197,7 +197,7 @@ static bool needs_listener(struct bus_links *links, dgraft_node_id id)
     if (!dgraft_node_set_has(links->added, id)) {
         return true; /* it may have dialed this node */
     }
-    if (dgraft_bus_socket_is_connected(link->socket) && link->unanswered <= QUIET_LOOKS) {
+    if (dgraft_bus_socket_is_connected(link->socket) && link->unanswered <= QUIET_POLLS) {
         return false;
     }
 

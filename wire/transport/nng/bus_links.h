@@ -7,7 +7,8 @@
  *       listening socket <---- socket for 1
  *
  * A message takes the listening socket, and reaches all nodes that have dialed this one, only if there is no other way:
- * the receiver's address is unknown, as on a node with an empty log, or dialing it fails, as behind address translation.
+ * the receiver's address is unknown, as on a node with an empty log, or dialing it fails, as behind address
+ * translation.
  *
  * Hearing a peer on the connection that it has dialed says nothing about the other one, which a firewall may have
  * forgotten, or which may lead to another node by now. So each node sends a beacon over each connection once a second
@@ -26,18 +27,18 @@ struct bus_source {
     struct dgraft_address address;
 };
 
-/* Time is counted in looks, as in dgraft_nng_peer_tend. */
+/* Time is counted in polls, as in dgraft_nng_peer_redial_if_silent. */
 struct bus_link {
     struct dgraft_nng_peer peer; /* not known: its name has no address yet */
     struct bus_socket *socket;   /* NULL until its first address; then it stays open, because closing may hang */
     struct bus_source dialed;    /* of the newest message on that socket */
     bool is_at_earlier_address;  /* that message came from where the peer runs until it has moved */
-    uint32_t silent_looks;       /* since the first message that the peer has not answered there; 0: there is none */
+    uint32_t silent_polls;       /* since the first message that the peer has not answered there; 0: there is none */
     uint32_t unanswered;         /* the same until the newest message */
     uint64_t answered_ms;        /* when it was last heard at its address; 0: never */
 
     struct dgraft_address accepted; /* the connection that the peer has dialed */
-    uint32_t accepted_looks_left;   /* until it has been silent there for too long */
+    uint32_t accepted_polls_left;   /* until it has been silent there for too long */
 };
 
 struct bus_links {
@@ -45,7 +46,7 @@ struct bus_links {
     struct dgraft_nng_tls tls;
     struct bus_socket *listening;
     dgraft_node_set added;
-    dgraft_node_set asked; /* peers that got a message since the last look, and have not answered */
+    dgraft_node_set asked; /* peers that got a message since the last poll, and have not answered */
     dgraft_node_set heard; /* peers that have ever been heard: the others may have no reason to answer */
     struct bus_link of[DGRAFT_NODE_ID_MAX];  /* id is at [id - 1] */
     struct bus_source accepted[BUS_SOURCES]; /* the newest connections of the listening socket, in a ring */
@@ -62,13 +63,13 @@ struct bus_route {
 };
 
 /* Which peers answer at their addresses, and which are connected, for dgraft_udp_names_judge. */
-struct bus_look {
+struct bus_poll_result {
     dgraft_node_set answered;
     dgraft_node_set connected;
 };
 
-/* Opens the inbox and the listening socket of links that are all zero. Returns 0 or an nng error; after an error nothing
- * is open. */
+/* Opens the inbox and the listening socket of links that are all zero. Returns 0 or an nng error; after an error
+ * nothing is open. */
 int dgraft_bus_links_open(struct bus_links *links, const struct dgraft_bus_options *options);
 
 /* Closing has two steps (nng_endpoints.c). The second one may hang. */
@@ -79,8 +80,8 @@ void dgraft_bus_links_close(struct bus_links *links);
 enum dgraft_status dgraft_bus_links_dial(struct bus_links *links, dgraft_node_id id, const char *url);
 void dgraft_bus_links_remove(struct bus_links *links, dgraft_node_id id);
 
-/* Dials peers again that do not answer. Call it about every DGRAFT_NNG_LOOK_MS. */
-struct bus_look dgraft_bus_links_look(struct bus_links *links);
+/* Dials peers again that do not answer. Call it about every DGRAFT_NNG_POLL_MS. */
+struct bus_poll_result dgraft_bus_links_poll(struct bus_links *links);
 
 /* Returns the source of a received message, as a view. */
 const struct dgraft_address *dgraft_bus_links_source(struct bus_links *links, const struct bus_message *received);

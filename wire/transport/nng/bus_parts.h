@@ -23,7 +23,7 @@ void dgraft_bus_url_join(const char *scheme, const struct dgraft_address *addres
 const char *dgraft_bus_url_in_use(const struct dgraft_transport *transport, dgraft_node_id id);
 uint64_t dgraft_bus_url_changes(const struct dgraft_transport *transport);
 
-/* Returns for how many looks a peer has not answered (see dgraft_nng_peer_tend). */
+/* Returns for how many polls a peer has not answered (see dgraft_nng_peer_redial_if_silent). */
 uint32_t dgraft_bus_unanswered(const struct dgraft_transport *transport, dgraft_node_id id);
 
 /* Changes the address of a bus into that of its surveys: a port that is BUS_SURVEY_PORTS higher, or a name followed by

@@ -28,10 +28,11 @@
 #define CLOSE_LIMIT_S    2
 #define HANG_UP_PAUSE_NS NS_PER_MS
 
-/* In looks, as in dgraft_nng_peer_tend. Connecting takes a few round trips, and perhaps a packet is repeated. An answer
- * may take longer if a large message is in flight over a slow network, so the wait doubles each time. */
-#define DIAL_LOOKS           5u
-#define MAX_WAIT_LIMIT_LOOKS 80u
+/* In polls, as in dgraft_nng_peer_redial_if_silent. Connecting takes a few round trips, and perhaps a packet is
+ * repeated. An answer may take longer if a large message is in flight over a slow network, so the wait doubles each
+ * time. */
+#define DIAL_POLLS           5u
+#define MAX_WAIT_LIMIT_POLLS 80u
 
 enum dgraft_status dgraft_nng_status(int error)
 {
@@ -215,7 +216,7 @@ enum dgraft_status dgraft_nng_peer_dial(struct dgraft_nng_peer *peer, nng_socket
 
     peer->dialed = true;
     peer->connected = false;
-    peer->looks = 0;
+    peer->polls = 0;
     if (tls->identity != NULL && dgraft_nng_dialer_tls(peer->dialer, tls->identity, tls->authority) != 0) {
         stop_dialing(peer);
         return DGRAFT_STATUS_CONFIG;
@@ -253,31 +254,31 @@ static bool is_local(const struct dgraft_nng_peer *peer)
     return strncmp(peer->url, scheme, sizeof scheme - 1) == 0;
 }
 
-void dgraft_nng_peer_tend(struct dgraft_nng_peer *peer, nng_socket socket, const struct dgraft_nng_tls *tls,
-                          const struct dgraft_nng_connections *connections, uint32_t unanswered)
+void dgraft_nng_peer_redial_if_silent(struct dgraft_nng_peer *peer, nng_socket socket, const struct dgraft_nng_tls *tls,
+                                      const struct dgraft_nng_connections *connections, uint32_t unanswered)
 {
     if (peer->known && !peer->dialed) {
-        (void)dgraft_nng_peer_dial(peer, socket, tls); /* after a failure, the next look tries again */
+        (void)dgraft_nng_peer_dial(peer, socket, tls); /* after a failure, the next poll tries again */
     }
 
     const bool here = dgraft_nng_peer_connected(peer, connections);
     if (unanswered == 0) {
-        peer->max_wait = DIAL_LOOKS;
+        peer->max_wait = DIAL_POLLS;
     }
 
     const bool silent = unanswered > peer->max_wait;
-    peer->looks = here == peer->connected ? peer->looks + 1 : 0;
+    peer->polls = here == peer->connected ? peer->polls + 1 : 0;
     peer->connected = here;
     if (peer->leaving && (here || silent || !connected(peer->earlier, connections))) {
         leave_earlier(peer);
     }
-    if (!peer->dialed || peer->looks <= (here ? peer->max_wait : DIAL_LOOKS)) {
+    if (!peer->dialed || peer->polls <= (here ? peer->max_wait : DIAL_POLLS)) {
         return;
     }
     if (here && (!silent || is_local(peer))) {
         return;
     }
-    if (here && peer->max_wait < MAX_WAIT_LIMIT_LOOKS) {
+    if (here && peer->max_wait < MAX_WAIT_LIMIT_POLLS) {
         peer->max_wait *= 2;
     }
 

@@ -45,14 +45,14 @@ struct dgraft_nng_peer {
     bool leaving; /* `earlier` is open */
     nng_dialer dialer;
     nng_dialer earlier; /* connected to the previous address, where the peer runs until it has moved */
-    bool connected;     /* at the last look */
-    uint32_t looks;     /* since it was dialed, or `connected` changed */
-    uint32_t max_wait;  /* how many looks it may take to answer */
+    bool connected;     /* at the last poll */
+    uint32_t polls;     /* since it was dialed, or `connected` changed */
+    uint32_t max_wait;  /* how many polls it may take to answer */
     char url[DGRAFT_NNG_URL_BYTES];
 };
 
 /* Sets a peer's address, without dialing it. A connection to the previous address stays open until the peer is
- * connected at this one (see dgraft_nng_peer_tend). */
+ * connected at this one (see dgraft_nng_peer_redial_if_silent). */
 void dgraft_nng_peer_set(struct dgraft_nng_peer *peer, const char *url,
                          const struct dgraft_nng_connections *connections);
 void dgraft_nng_peer_clear(struct dgraft_nng_peer *peer);
@@ -62,13 +62,14 @@ enum dgraft_status dgraft_nng_peer_dial(struct dgraft_nng_peer *peer, nng_socket
                                         const struct dgraft_nng_tls *tls);
 void dgraft_nng_peer_hang_up(struct dgraft_nng_peer *peer);
 
-/* Looks after a connection. To be called about every DGRAFT_NNG_LOOK_MS; time is counted in these looks, because the
- * clock also goes on while this process is stopped. `unanswered`: for how many looks the peer has got messages and said
- * nothing. A known peer is dialed again if it does not answer or cannot be connected. TCP by itself repeats lost packets
- * after ever longer pauses: once the network was interrupted, it would take as long again until the peer is heard. */
-#define DGRAFT_NNG_LOOK_MS 500u
-void dgraft_nng_peer_tend(struct dgraft_nng_peer *peer, nng_socket socket, const struct dgraft_nng_tls *tls,
-                          const struct dgraft_nng_connections *connections, uint32_t unanswered);
+/* Dials a peer again if it does not answer. To be called about every DGRAFT_NNG_POLL_MS; time is counted in these
+ * polls, because the clock also goes on while this process is stopped. `unanswered`: for how many polls the peer has
+ * got messages and said nothing. A known peer is dialed again if it does not answer or cannot be connected. TCP by
+ * itself repeats lost packets after ever longer pauses: once the network was interrupted, it would take as long again
+ * until the peer is heard. */
+#define DGRAFT_NNG_POLL_MS 500u
+void dgraft_nng_peer_redial_if_silent(struct dgraft_nng_peer *peer, nng_socket socket, const struct dgraft_nng_tls *tls,
+                                      const struct dgraft_nng_connections *connections, uint32_t unanswered);
 
 /* Returns whether this node has dialed the peer, and is connected. */
 bool dgraft_nng_peer_connected(const struct dgraft_nng_peer *peer, const struct dgraft_nng_connections *connections);

@@ -57,7 +57,7 @@ struct survey {
     struct dgraft_nng_connections respondents; /* to other nodes' respondents */
     struct dgraft_nng_connections surveyors;   /* from other nodes' surveyors */
     uint64_t url_changes;                      /* of the bus, that are followed here */
-    uint64_t look_at_ms;
+    uint64_t poll_at_ms;
     char local[BUS_URL_BYTES]; /* address of the bus beside which `listener` is; empty: none */
     nng_listener listener;
     struct dgraft_transport_stats stats;
@@ -189,17 +189,17 @@ static void follow_host(struct survey *survey)
     }
 }
 
-static void look_at_peers(struct survey *survey)
+static void poll_peers(struct survey *survey)
 {
     const uint64_t now = dgraft_nng_now_ms();
-    if (now < survey->look_at_ms) {
+    if (now < survey->poll_at_ms) {
         return;
     }
 
-    survey->look_at_ms = now + DGRAFT_NNG_LOOK_MS;
+    survey->poll_at_ms = now + DGRAFT_NNG_POLL_MS;
     for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
-        dgraft_nng_peer_tend(&survey->peers[id - 1], survey->surveyor, &survey->tls, &survey->respondents,
-                             dgraft_bus_unanswered(survey->bus, id));
+        dgraft_nng_peer_redial_if_silent(&survey->peers[id - 1], survey->surveyor, &survey->tls, &survey->respondents,
+                                         dgraft_bus_unanswered(survey->bus, id));
     }
 }
 
@@ -220,7 +220,7 @@ static void survey_flush(struct dgraft_transport *transport)
     }
 
     survey->url_changes = changes;
-    look_at_peers(survey);
+    poll_peers(survey);
 }
 
 /* Turns a message into a datagram. Returns false if there is no memory. */

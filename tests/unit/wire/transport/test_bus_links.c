@@ -7,7 +7,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#define LOOK_MS 500
+#define POLL_MS 500
 #define NOWHERE "127.0.0.1:1"
 
 enum { ONE = 1, TWO = 2, THREE = 4 }; /* as sets */
@@ -102,10 +102,10 @@ static void expect_route(dgraft_node_set to, dgraft_node_set hearers)
     }
 }
 
-static void look(int times)
+static void poll_links(int times)
 {
     for (int i = 0; i < times; i++) {
-        clock_advance_ms(NNG_CLOCK, LOOK_MS);
+        clock_advance_ms(NNG_CLOCK, POLL_MS);
         nodes[1]->ops->flush(nodes[1]);
     }
 }
@@ -156,7 +156,7 @@ Test(bus_links, a_peer_is_dialed_later_if_there_is_no_memory_for_its_socket)
     cr_assert_eq(nodes[2]->ops->peer_add(nodes[2], 1, address), DGRAFT_OK);
     sockets_fail = false;
 
-    clock_advance_ms(NNG_CLOCK, LOOK_MS);
+    clock_advance_ms(NNG_CLOCK, POLL_MS);
     nodes[2]->ops->flush(nodes[2]);
     greet(nodes[2], nodes[1], 1);
 }
@@ -206,7 +206,7 @@ Test(bus_links, messages_for_a_peer_that_has_fallen_silent_reach_nobody)
 {
     link_with_1(2);
     hide_3_behind(NOWHERE);
-    look(5);
+    poll_links(5);
     expect_route(THREE, 0);
 
     (void)tell_1(3, ONE, 1);
@@ -223,10 +223,10 @@ Test(bus_links, a_peer_whose_address_leads_to_another_node_is_reached_over_its_o
     hide_3_behind(address);
     expect_route(THREE, TWO);
 
-    for (int looks = 0; looks < 6; looks++) {
+    for (int polls = 0; polls < 6; polls++) {
         say(1, THREE, GREETING);
         (void)tell_1(3, ONE, 1);
-        look(1);
+        poll_links(1);
     }
     expect_route(THREE, THREE);
 }

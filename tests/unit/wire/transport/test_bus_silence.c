@@ -13,7 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define LOOK_MS 500 /* the bus looks after its connections this often */
+#define POLL_MS 500 /* the bus looks after its connections this often */
 
 static struct dgraft_transport *transport; /* of node 1 */
 static int peer;                           /* node 2 listens */
@@ -71,9 +71,9 @@ static bool dials_within(int wait_ms, bool speaks)
     const struct dgraft_outgoing outgoing = {
         .to = dgraft_node_set_of(2), .class_ = DGRAFT_SEND_ONE_WAY, .pieces = &piece, .piece_count = 1};
     const unsigned before = dials;
-    for (int ms = 0; ms < wait_ms && dials == before; ms += LOOK_MS) {
+    for (int ms = 0; ms < wait_ms && dials == before; ms += POLL_MS) {
         cr_assert(!speaks || transport->ops->send(transport, &outgoing) == DGRAFT_OK);
-        clock_advance_ms(NNG_CLOCK, LOOK_MS);
+        clock_advance_ms(NNG_CLOCK, POLL_MS);
         transport->ops->flush(transport);
     }
     return dials > before;
@@ -138,14 +138,14 @@ Test(bus_silence, a_peer_that_is_heard_only_on_its_own_connection_is_dialed_agai
     const int dialed = accept_next();
     const int own = non_peer_to(transport);
     speak(dialed);
-    for (int looks = 0; looks < 20; looks++) {
-        cr_assert_not(dials_within(LOOK_MS, true));
+    for (int polls = 0; polls < 20; polls++) {
+        cr_assert_not(dials_within(POLL_MS, true));
         send_message(dialed);
     }
 
     bool has_dialed = false;
-    for (int looks = 0; looks < 10 && !has_dialed; looks++) {
-        has_dialed = dials_within(LOOK_MS, true);
+    for (int polls = 0; polls < 10 && !has_dialed; polls++) {
+        has_dialed = dials_within(POLL_MS, true);
         send_message(own);
     }
     cr_assert(has_dialed);

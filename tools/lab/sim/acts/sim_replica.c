@@ -161,7 +161,8 @@ void sim_replica_opened(struct sim_node *node)
     const struct driver_upper_layer caller =
         dgraft_operate_attach(&replica->replica, dgraft_driver_recorded(node->driver));
     dgraft_driver_set_upper_layer(node->driver, &caller);
-    dgraft_driver_let_in(node->driver, &(struct driver_threads){.publish_status = publish_status, .context = replica});
+    dgraft_driver_set_threads(node->driver,
+                              &(struct driver_threads){.publish_status = publish_status, .context = replica});
     publish_status(replica);
 }
 

@@ -51,10 +51,10 @@ static void run_driver(void *context, struct dgraft_driver *driver, atomic_bool 
         return;
     }
 
-    dgraft_driver_let_in(driver, &(struct driver_threads){.leave = leave_turn,
-                                                          .reenter = reenter_turn,
-                                                          .context = member,
-                                                          .snapshot_calls = SNAPSHOT_CALLS_LIKE_APPLY});
+    dgraft_driver_set_threads(driver, &(struct driver_threads){.leave = leave_turn,
+                                                               .reenter = reenter_turn,
+                                                               .context = member,
+                                                               .snapshot_calls = SNAPSHOT_CALLS_LIKE_APPLY});
     if (!sim_stored_is_dead(member)) {
         sim_stored_check_started(member);
     }

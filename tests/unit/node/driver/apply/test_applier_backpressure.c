@@ -132,7 +132,8 @@ static void begin_with_brief_turns(uint64_t ms)
     begin(ms, 0);
     cluster.cut = dgraft_node_set_of(follower(1));
     turns_beside = true;
-    dgraft_driver_let_in(cluster.nodes[follower(0)].driver, &(struct driver_threads){.leave = pass, .reenter = pass});
+    dgraft_driver_set_threads(cluster.nodes[follower(0)].driver,
+                              &(struct driver_threads){.leave = pass, .reenter = pass});
 }
 
 static void end(void)
@@ -140,7 +141,7 @@ static void end(void)
     const struct dgraft_core_status core = rig_status(&cluster, leader).core;
     cr_assert(core.role == DGRAFT_ROLE_LEADER && core.term == term, "it cost the leadership");
     stopping = true;
-    dgraft_driver_let_in(cluster.nodes[follower(0)].driver, &(struct driver_threads){0});
+    dgraft_driver_set_threads(cluster.nodes[follower(0)].driver, &(struct driver_threads){0});
     rig_close(&cluster);
 }
 

@@ -1,5 +1,5 @@
 /* Turns of a node while its state machine applies commands. The machine of this test lets the whole cluster go on
- * before it returns, as another thread would (dgraft_driver_let_in). */
+ * before it returns, as another thread would (dgraft_driver_set_threads). */
 #include "driver_rig.h"
 #include "driver_top.h"
 
@@ -62,7 +62,7 @@ static dgraft_node_id begin(void)
     }
     rig_start_all(&cluster);
     for (dgraft_node_id id = 1; id <= 3; id++) {
-        dgraft_driver_let_in(cluster.nodes[id].driver, &(struct driver_threads){.leave = pass, .reenter = pass});
+        dgraft_driver_set_threads(cluster.nodes[id].driver, &(struct driver_threads){.leave = pass, .reenter = pass});
     }
     rig_commit(&cluster, 5);
     cr_assert(rig_settled(&cluster, 1000));
@@ -72,7 +72,7 @@ static dgraft_node_id begin(void)
 static void close_all(void)
 {
     for (dgraft_node_id id = 1; id <= 3; id++) {
-        dgraft_driver_let_in(cluster.nodes[id].driver, &(struct driver_threads){0});
+        dgraft_driver_set_threads(cluster.nodes[id].driver, &(struct driver_threads){0});
     }
     rig_close(&cluster);
 }
@@ -254,8 +254,9 @@ Test(driver_beside, threads_can_propose_again_before_the_next_write)
     static char bytes[8];
     static struct iovec payload = {bytes, sizeof bytes};
     struct rig_node *node = &cluster.nodes[begin()];
-    dgraft_driver_let_in(node->driver, &(struct driver_threads){
-                                           .leave = pass, .reenter = pass, .yield_to_proposers = yield_to_proposers});
+    dgraft_driver_set_threads(
+        node->driver,
+        &(struct driver_threads){.leave = pass, .reenter = pass, .yield_to_proposers = yield_to_proposers});
     for (int again = 0; again < 2; again++) {
         yielded = 0;
         proposes_again = again != 0 ? node : NULL;

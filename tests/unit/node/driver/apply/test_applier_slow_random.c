@@ -196,13 +196,14 @@ static void run_with(uint64_t seed)
     }
     rig_start_all(&cluster);
     for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
-        dgraft_driver_let_in(cluster.nodes[id].driver,
-                             &(struct driver_threads){.leave = leave, .reenter = reenter, .context = &applying[id]});
+        dgraft_driver_set_threads(
+            cluster.nodes[id].driver,
+            &(struct driver_threads){.leave = leave, .reenter = reenter, .context = &applying[id]});
     }
     pass(STEPS);
     cluster.cut = 0;
     for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
-        dgraft_driver_let_in(cluster.nodes[id].driver, &(struct driver_threads){0});
+        dgraft_driver_set_threads(cluster.nodes[id].driver, &(struct driver_threads){0});
     }
     rig_run(&cluster, SETTLE_MS);
     const uint64_t before = committed;

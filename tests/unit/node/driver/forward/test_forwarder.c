@@ -388,7 +388,8 @@ Test(forwarder, filters_a_retry_although_the_slots_have_moved)
     struct dgraft_driver *driver = cluster.nodes[follower].driver;
     (void)propose(follower, 0);
     check_all();
-    dgraft_driver_let_in(driver, &(struct driver_threads){.leave = move_slots, .reenter = reenter, .context = driver});
+    dgraft_driver_set_threads(driver,
+                              &(struct driver_threads){.leave = move_slots, .reenter = reenter, .context = driver});
     const struct forward_session *session = &driver->forwarder.sessions.all[0];
     struct command *first = make(follower, 0);
     first->proposal.session = session->id;
@@ -525,7 +526,8 @@ static void turn(dgraft_node_id id)
     dgraft_driver_turn(cluster.nodes[id].driver, cluster.now_ns, cluster.now_ns);
 }
 
-/* Proposes a command in the follower's session after an earlier try, which it returns. The leader gets only that one. */
+/* Proposes a command in the follower's session after an earlier try, which it returns. The leader gets only that
+ * one. */
 static const struct command *try_twice(dgraft_node_id follower, struct command *command)
 {
     static struct command earlier;

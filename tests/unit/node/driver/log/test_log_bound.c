@@ -214,7 +214,7 @@ Test(bound, the_wait_is_also_reported_during_a_save_in_one_call)
     begin(3);
     propose(100);
     rig_run(&cluster, 500);
-    dgraft_driver_let_in(
+    dgraft_driver_set_threads(
         leader->driver,
         &(struct driver_threads){.leave = pass, .reenter = pass, .snapshot_calls = SNAPSHOT_CALLS_LIKE_APPLY});
     saves_slowly = true;

@@ -88,7 +88,7 @@ static void begin(dgraft_time_ns took_ns)
     leader->base.options.core.election_timeout_ns = UINT64_C(100000000000); /* the window is wide open */
     rig_pause_bursts(leader);
     follower = cluster.nodes[id].driver;
-    dgraft_driver_let_in(follower, &(struct driver_threads){.await_peers = await_peers});
+    dgraft_driver_set_threads(follower, &(struct driver_threads){.await_peers = await_peers});
     (void)snprintf(name, sizeof name, "node:%u", id);
     dgraft_memory_address(name, &way.to);
     cluster.cut = dgraft_node_set_of(id);

@@ -293,7 +293,7 @@ static void tell_from(const char *host, dgraft_node_id id, dgraft_node_id from, 
 {
     const struct dgraft_address source = address_of(host, from);
     const struct dgraft_frame frame = {.header = {.from = from, .store = OTHER_DISK + from}, .about = about};
-    dgraft_peers_take_about(&cluster.nodes[id].driver->peers, &frame, &source);
+    dgraft_peers_handle_about(&cluster.nodes[id].driver->peers, &frame, &source);
 }
 
 static void tell(dgraft_node_id id, dgraft_node_id from, struct dgraft_about about)

@@ -164,7 +164,7 @@ Test(backup, shows_that_a_long_save_advances)
     const struct driver_threads threads = {.leave = pass, .reenter = pass, .snapshot_calls = SNAPSHOT_CALLS_LIKE_APPLY};
     plain = node->options.machine;
     node->driver->base.options.machine.snapshot = save_slowly;
-    dgraft_driver_let_in(node->driver, &threads);
+    dgraft_driver_set_threads(node->driver, &threads);
     for (enum backup_method method = BACKUP_FROM_DISK; method <= BACKUP_FROM_MEMORY; method++) {
         cr_assert_eq(prepare(method, method), DGRAFT_OK);
         cr_assert_not(dgraft_backups_save_advances(&node->driver->snapshotter));

@@ -63,8 +63,8 @@ static void pass(void *context)
 static void let_in(enum snapshot_calls calls)
 {
     for (dgraft_node_id id = 1; id <= 3; id++) {
-        dgraft_driver_let_in(cluster.nodes[id].driver,
-                             &(struct driver_threads){.leave = pass, .reenter = pass, .snapshot_calls = calls});
+        dgraft_driver_set_threads(cluster.nodes[id].driver,
+                                  &(struct driver_threads){.leave = pass, .reenter = pass, .snapshot_calls = calls});
     }
 }
 
