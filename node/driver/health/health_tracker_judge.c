@@ -4,6 +4,7 @@
  * Under load a node is always a few entries behind, so lag is measured in time. The node takes the commit index as its
  * goal, and a new goal whenever it has applied the old one. It has caught up if that took less than LAG_NS. After a
  * start, a snapshot or a time without a leader, it is behind until it has proved that. */
+#include "connections.h"
 #include "health_tracker.h"
 #include "min_max.h"
 
@@ -203,7 +204,7 @@ static bool has_heard_a_member(const struct dgraft_driver_status *status)
 
 static void advise_on_majority(const struct health_tracker *health_tracker, struct dgraft_driver_status *status)
 {
-    if (health_tracker->base->options.transport->on_way_max != 0) {
+    if (has_connections(health_tracker->base->options.transport)) {
         advise(status, TROUBLE_BUS_DOWN);
         return;
     }

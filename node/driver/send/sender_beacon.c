@@ -3,6 +3,7 @@
  *
  * A beacon is a frame whose only receiver is its sender. Nodes of all versions count it as overheard, and tell their
  * transport who sent it. */
+#include "connections.h"
 #include "sender_parts.h"
 #include "time_units.h"
 
@@ -17,7 +18,7 @@ void dgraft_sender_send_beacon(struct sender *sender)
 {
     const struct base *base = sender->base;
     const struct dgraft_transport *transport = base->options.transport;
-    const bool is_bus = transport->on_way_max != 0 && transport->overhears;
+    const bool is_bus = has_connections(transport) && transport->overhears;
     if (!is_bus || base->now_ns < sender->beacon_at_ns) {
         return;
     }

@@ -1,4 +1,5 @@
 /* Sends parts of the newest snapshot, and notices when a peer has refused it. */
+#include "connections.h"
 #include "min_max.h"
 #include "snapshotter_parts.h"
 
@@ -98,7 +99,7 @@ static bool are_chunks_lost(const struct snapshotter *snapshotter, dgraft_node_i
 void dgraft_snapshotter_send_chunk(struct snapshotter *snapshotter, const struct dgraft_action_send *send)
 {
     /* A donor sends one chunk at a time, and only while there is no leader. */
-    if (snapshotter->base->options.transport->on_way_max == 0 || send->message.u.snapshot_chunk.given != 0) {
+    if (!has_connections(snapshotter->base->options.transport) || send->message.u.snapshot_chunk.given != 0) {
         (void)send_chunk(snapshotter, send);
         return;
     }

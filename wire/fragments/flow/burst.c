@@ -1,6 +1,7 @@
 /* Sends bursts, and times their pauses (burst.h). fragment_receiver.c reassembles them. */
 #include "burst.h"
 
+#include "connections.h"
 #include "fragment_parts.h"
 #include "min_max.h"
 #include "pieces.h"
@@ -32,7 +33,7 @@ size_t dgraft_burst_full_bytes(const struct dgraft_transport *transport)
 {
     const size_t datagram = datagram_bytes(transport);
     const size_t count = dgraft_min_size(MESSAGE_BYTES_MAX / (datagram + DGRAFT_SEAL_BYTES), SEGMENTS_MAX);
-    if (transport->on_way_max != 0 || count < SEGMENTS_MIN) {
+    if (has_connections(transport) || count < SEGMENTS_MIN) {
         return 0;
     }
     return count * (datagram - DGRAFT_FRAGMENT_HEADER_BYTES);
