@@ -20,16 +20,20 @@
  *
  * BACKUP also has a longer form, with a ticket, which raftctl uses: see docs/wire-format.md.
  *
- * SNAPSHOT, TRANSFER and CHANGE name the state that they are meant for, as STATUS reported it, so a replayed request
- * does nothing. A request that has already taken effect is answered OK. Any other outdated TRANSFER or CHANGE is
- * REFUSED with an `index` other than 0: fetch the status, and ask again. A SNAPSHOT for another disk id is REFUSED with
- * `index` 0. Older clients omit these fields (SNAPSHOT has no payload, TRANSFER ends with 0 u32 after the node id,
- * CHANGE ends with the address), and their requests are always carried out.
+ * SNAPSHOT, TRANSFER and CHANGE name the state that they are meant for, so a replayed request does nothing. Copy these
+ * fields from the status: `transfers` is its `requests.transfers`, the number of transfers that the node has begun, and
+ * `membership` is its object of that name, which identifies the entry that lists the members.
+ *
+ * A request that has already taken effect is answered OK. Any other outdated TRANSFER or CHANGE is REFUSED with an
+ * `index` other than 0: fetch the status, and ask again. A SNAPSHOT for another disk id is REFUSED with `index` 0.
+ * Older clients omit these fields (SNAPSHOT has no payload, TRANSFER ends with 0 u32 after the node id, CHANGE ends
+ * with the address), and their requests are always carried out.
+ *
+ * The payload of NOT_LEADER is the leader's address as text, if it is known. That of REFUSED is an error message in
+ * English, meant for the operator and not for parsing.
  *
  * A node remembers its last 64 final answers to TRANSFER, CHANGE and UPGRADE. A copy of a request, with the same
- * `client` and `sequence`, gets the same result. Only the newest of these answers keeps its sentence.
- *
- * NOT_LEADER carries the leader's address as text, if it is known. REFUSED carries a sentence. */
+ * `client` and `sequence`, gets the same result. Only the newest of these answers keeps its error message. */
 #ifndef DGRAFT_ADMIN_H
 #define DGRAFT_ADMIN_H
 
@@ -60,8 +64,9 @@ enum dgraft_admin_kind {
 #define DGRAFT_ADMIN_CHANGE_FORCE       1u      /* the flag of CHANGE that sets `force` in struct dgraft_change */
 #define DGRAFT_ADMIN_UPGRADE_BYTES      16u     /* size of an UPGRADE request's payload */
 
-/* As the payload of STATUS, requests only the leader, the members and the fingerprint, which fit one datagram in a
- * cluster of the usual size. Versions before 0.3.0 answer with the whole status. */
+/* As the payload of STATUS, requests only the leader, the members and the fingerprint: a number that tells clusters
+ * with the same name and members apart. These fit one datagram in a cluster of the usual size. Versions before 0.3.0
+ * answer with the whole status. */
 #define DGRAFT_ADMIN_STATUS_BRIEF 1u
 
 struct dgraft_json; /* opaque: a status that is being written */

@@ -80,8 +80,8 @@ bool dgraft_replica_save_is_wanted(const struct dgraft_replica_writer *writer);
 void dgraft_replica_save_later(uint64_t progress);
 
 /* Reports roughly how many bytes `save` would write now. Call this only from your callbacks. If the size has fallen to
- * a quarter, dgraft soon makes a new snapshot, which frees the disk space of the old one. Without this call, the next
- * snapshot is made only when the log has grown enough. */
+ * a quarter, dgraft soon makes a new snapshot, which frees the disk space of the old one. Without this call, or if the
+ * old one is below 1 MiB, the next snapshot is made only when the log has grown enough. */
 void dgraft_replica_note_size(uint64_t bytes);
 
 /* Call these only from `load_from`. dgraft_replica_take copies the snapshot's next bytes, and returns how many. It

@@ -21,7 +21,8 @@ add_library(simulator STATIC
     life/sim_life_system.c life/sim_life_world.c
     stored/sim_stored.c stored/sim_stored_calls.c stored/sim_stored_check.c stored/sim_stored_faults.c
     stored/sim_stored_files.c stored/sim_stored_loop.c stored/sim_stored_member.c stored/sim_stored_open.c
-    stored/sim_stored_program.c stored/sim_stored_space.c stored/sim_stored_slow.c stored/sim_stored_trust.c stored/sim_stored_world.c
+    stored/sim_stored_program.c stored/sim_stored_space.c stored/sim_stored_slow.c
+    stored/sim_stored_trust.c stored/sim_stored_world.c
     volume/sim_volume.c volume/sim_volume_faults.c volume/sim_volume_files.c volume/sim_volume_load.c
     volume/sim_volume_scenes.c
     world/sim_machine.c world/sim_node.c world/sim_node_disk.c world/sim_program.c world/sim_snapshots.c)
