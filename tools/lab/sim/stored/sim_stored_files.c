@@ -208,6 +208,44 @@ void sim_stored_damage_snapshot(struct sim_stored_member *member)
     }
 }
 
+/* Leaves a copy of a snapshot under a name that is still free, as an earlier incident would have. */
+static void plant_aside(struct sim_stored_member *member, const char *path, const char *aside)
+{
+    struct dgraft_fs *fs = &member->disk->fs;
+    const int file = member->plain_ops->open(fs, aside, DGRAFT_FS_CREATE);
+    if (file < 0) {
+        return;
+    }
+
+    /* A failure only leaves a damaged file there. */
+    uint64_t size = 0;
+    const uint8_t *bytes = dgraft_sim_disk_peek(member->disk, path, &size);
+    const struct iovec piece = {.iov_base = (void *)(uintptr_t)bytes, .iov_len = dgraft_size_or_max(size)};
+    (void)member->plain_ops->pwritev(fs, file, &piece, 1, 0);
+    (void)member->plain_ops->sync(fs, file);
+    (void)member->plain_ops->close(fs, file);
+}
+
+/* The damage matters only if the file could overwrite another. Few seeds have so many incidents by themselves. */
+void sim_stored_damage_older_snapshot(struct sim_stored_member *member)
+{
+    char path[SIM_DISK_PATH_BYTES];
+    (void)snprintf(path, sizeof path, "%s",
+                   sim_stored_snapshot_before(member, sim_stored_snapshot_before(member, NULL)));
+    if (!sim_stored_has_suspect_snapshot(member) || !is_whole(member, path) ||
+        !sim_random_chance(&member->disk->random, SIM_PERCENT(50))) {
+        return;
+    }
+
+    sim_stored_note(member, SIM_COUNT_STORED_SNAPSHOT_DAMAGED);
+    plant_aside(member, path, ASIDE_FIRST);
+    plant_aside(member, path, SIM_STORED_DIRECTORY "/" DGRAFT_ASIDE_TRUSTED_FILE);
+    dgraft_sim_disk_rot(member->disk, path, DGRAFT_BLOCK_BYTES, 0);
+    if (strcmp(path, member->last_trusted) == 0) {
+        member->last_trusted[0] = '\0';
+    }
+}
+
 void sim_stored_watch_files(struct sim_stored_member *member)
 {
     member->disk_ops.rename = rename_file;
