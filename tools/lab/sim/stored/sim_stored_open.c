@@ -135,7 +135,6 @@ void sim_stored_follow_advice(struct sim_stored_member *member)
 static void explain_refusal(struct sim_stored_member *member, const struct dgraft_why *why)
 {
     const enum dgraft_status status = why->code;
-    sim_trace_line(&member->world->run->trace, member->id, "stored: does not open: %s", why->text);
     if (status == DGRAFT_STATUS_FOREIGN && member->process->copy_put_off) {
         sim_stored_note(member, SIM_COUNT_STORED_SAVE_PUT_OFF);
     } else if (status == DGRAFT_STATUS_FOREIGN && member->process->state.damage == SIM_STORED_FOREIGN) {
@@ -203,8 +202,14 @@ static void open_replica(void *context)
     member->host.process.replica = dgraft_open_replica(&options, &extras, &why);
     sim_stored_leave_loop(member);
 
+    if (member->host.process.replica != NULL || sim_stored_is_dead(member)) {
+        return;
+    }
+    sim_trace_line(&world->run->trace, member->id, "stored: does not open: %s", why.text);
+
     /* A member that has to join gives up if no leader answers in time, and is started again. */
-    if (member->host.process.replica == NULL && !sim_stored_is_dead(member) && world->now_ns < gives_up_ns) {
+    const bool has_given_up = world->plan.members > 1 && world->now_ns >= gives_up_ns;
+    if (!has_given_up) {
         explain_refusal(member, &why);
     }
 }
