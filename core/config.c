@@ -16,19 +16,19 @@ void dgraft_config_defaults(struct dgraft_config *config, dgraft_node_id self)
         .election_timeout_ns = UINT64_C(150000000),  /* the dissertation's example [§3.4] */
         .heartbeat_interval_ns = UINT64_C(30000000), /* three in a row may be lost without an election */
         .runs_max = 256,                             /* 4 KiB; few logs hold that many terms, so LOOKUPs are rare */
-        .inflight_max = 64, /* fills a path whose round trip takes 64 steps, for 1 KiB a peer */
+        .inflight_max = 64, /* several appends in each round trip; the ring of a peer takes 1 KiB */
         .inflight_bytes_max = UINT64_C(8) * 1024 * 1024,     /* fills 1 Gbit/s at a round trip of 60 ms */
         .uncommitted_bytes_max = UINT64_C(64) * 1024 * 1024, /* eight such windows, which the host keeps in memory */
         .entry_bytes_max = 1024 * 1024 + 4096,               /* a command of 1 MiB, and the host's headers */
         .reads_max = 64,                                     /* a host can serve many reads with one READ */
         .snapshot_chunk_bytes = 64 * 1024,                   /* cheap to repeat, and delays heartbeats little */
-        .compact_tail = 1024,                                /* a follower that misses a moment needs no snapshot */
+        .compact_tail = 1024,                                /* a follower that is briefly away needs no snapshot */
         .compact_slow_max = 65536,                           /* nor does a slow one, at a bounded cost in disk space */
     };
 }
 
 /* The upper limits on counts keep a core's block and its actions within a few megabytes. Two heartbeats must fit into
- * an election timeout, so that one lost heartbeat causes no election: in whole nanoseconds, that needs 3. */
+ * an election timeout, so that one lost heartbeat causes no election. The shortest timeout is therefore 3 ns. */
 static const char *fault_of(const struct dgraft_config *config)
 {
     if (!dgraft_node_id_valid(config->self)) {

@@ -63,7 +63,7 @@ static bool receive_chunk(struct step *step, bool from_member, const struct dgra
 /* Returns whether the message counts. `peer` is NULL if its sender is not known as a member. */
 static bool receive_snapshot_ack(struct step *step, struct peer *peer, const struct dgraft_message *message)
 {
-    if (message->u.snapshot_ack.round == 0) { /* a leader's rounds begin at 1, so it answers a donor */
+    if (message->u.snapshot_ack.round == 0) { /* a leader's rounds begin at 1, so this is for a donor */
         dgraft_core_recv_donor_ack(step, message);
         return true;
     }
@@ -94,7 +94,7 @@ void dgraft_core_receive(struct step *step)
     struct peer *peer = dgraft_core_peer(core, message->from);
     const bool from_other_node = dgraft_node_id_valid(message->from) && message->from != core->config.self;
     if (core->poisoned || !from_other_node || !term_valid(core, message)) {
-        core->ignored++; /* a halted node takes no part, and no sound node sends the other two */
+        core->ignored++; /* a halted node takes no part, and no sound node sends an invalid id or term */
         return;
     }
 

@@ -47,8 +47,8 @@ bool dgraft_core_pre_vote_yield(struct step *step, const struct dgraft_message *
     return true;
 }
 
-/* Grants the pre-vote that was refused, if its log is complete enough [§3.6.1]. Otherwise begins one, unless this node
- * would rather leave that to the others. */
+/* Grants the pre-vote that was refused, if the candidate's log is complete enough [§3.6.1]. Otherwise begins one,
+ * unless this node would rather leave that to the others. */
 static void forget_leader(struct step *step)
 {
     struct dgraft_core *core = step->core;

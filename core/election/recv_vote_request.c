@@ -50,7 +50,7 @@ static bool may_have_forgotten(const struct dgraft_core *core)
     return (core->membership.voters == 0 && !core->repairing) || dgraft_core_self_foreign(core);
 }
 
-/* A pre-vote request changes nothing here, not even the term, although the candidate's term may be newer: a node that
+/* A pre-vote request never changes the term or the vote here, although the candidate's term may be newer: a node that
  * was isolated must not depose a healthy leader just by asking. Instead, refusals carry the newer term to the node that
  * asked. This does not lead to a deadlock:
  *   - The longest log has the older term (A: t1, long; B, C: t3). B and C refuse A with their t3, A adopts it, asks for
@@ -69,12 +69,14 @@ void dgraft_core_recv_pre_vote_request(struct step *step, const struct dgraft_me
         refuse_vote(step, message, DGRAFT_REFUSE_TERM);
     } else if (dgraft_core_leader_alive(core)) {
         refuse_vote(step, message, DGRAFT_REFUSE_LEADER_ALIVE);
-        dgraft_core_pre_vote_defer(core, message);
+        dgraft_core_pre_vote_defer(core, message); /* granted after all if the leader's port turns out to be closed */
     } else if (may_have_forgotten(core)) {
         refuse_vote(step, message, DGRAFT_REFUSE_RECOVERING);
     } else if (log_behind(core, message)) {
         refuse_vote(step, message, DGRAFT_REFUSE_LOG);
     } else if (dgraft_core_pre_vote_yield(step, message)) {
+        /* Otherwise this node is an early pre-candidate that ranks higher. It then repeats its own request instead of
+         * replying, so that the two do not split the vote (leader_crash.c). */
         send_vote_reply(step, message, DGRAFT_MESSAGE_PRE_VOTE_GRANT, 0);
     }
 }

@@ -20,7 +20,7 @@ bool dgraft_core_leader_alive(const struct dgraft_core *core)
         return true;
     }
     if (dgraft_core_lease_remembered(core)) {
-        return true;
+        return true; /* a leader that this node no longer knows may still rely on its promise not to vote [§6.4.1] */
     }
     return core->leader != 0 && core->now_ns - core->leader_heard_ns < core->config.election_timeout_ns;
 }

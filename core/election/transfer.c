@@ -193,7 +193,7 @@ static bool choose_target(struct dgraft_core *core)
         return false;
     }
 
-    /* This wait begins when only young voters are ready, so it must not be asked for before. */
+    /* awaits_mature_voter starts the timer of that wait, so it is called last. */
     const dgraft_node_set mature = mature_voters(core);
     const bool mature_may_answer = mature != 0 && (ready & mature) == 0;
     if (mature_may_answer && awaits_mature_voter(core)) {

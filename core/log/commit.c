@@ -11,7 +11,7 @@ void dgraft_core_notify_commit(struct dgraft_core *core)
     const dgraft_time_ns wait_ns =
         core->notify_wait_ns != 0 ? core->notify_wait_ns : core->config.heartbeat_interval_ns / NOTIFY_PART;
 
-    /* A timer that runs already is not put off, or a stream of commits would never be told. */
+    /* A running timer is kept, so the wait counts from the oldest commit that was not announced. */
     if (core->peer_count > 0 && core->notify_due_ns == DGRAFT_CORE_NEVER) {
         core->notify_due_ns = dgraft_core_after(core, wait_ns);
     }

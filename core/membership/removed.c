@@ -36,6 +36,7 @@ void dgraft_core_departing_add(struct dgraft_core *core)
     }
 }
 
+/* Forgets the removed nodes when the leadership ends. The next leader tells them again. */
 void dgraft_core_departing_end(struct dgraft_core *core)
 {
     core->departing_round = 0;

@@ -39,7 +39,7 @@ void dgraft_core_check_rollback(struct step *step, struct peer *peer, const stru
         peer->log_short_since_ns = core->now_ns;
     }
 
-    /* A node that repairs its log may ask all other members first. Each of them gets an election timeout. */
+    /* A node that repairs its log asks the members in turn. An election timeout for each allows for lost requests. */
     if (core->now_ns - peer->log_short_since_ns < (core->peer_count + 1) * core->config.election_timeout_ns) {
         return;
     }

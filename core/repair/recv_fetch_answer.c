@@ -81,7 +81,7 @@ bool dgraft_core_repair_committed(struct step *step, const struct dgraft_fetch_a
 static bool answer_is_awaited(const struct dgraft_core *core, const struct dgraft_fetch_answer *answer)
 {
     if (core->damage_count == 0 || core->reopen_due) {
-        return false; /* the repair is over */
+        return false; /* no damage is known until the next START */
     }
     if (core->repair_writing) {
         return false; /* the range is about to shrink */

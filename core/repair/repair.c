@@ -129,9 +129,6 @@ void dgraft_core_damaged(struct step *step)
         return;
     }
     dgraft_core_become_follower(step);
-    if (core->leader == core->config.self) {
-        core->leader = 0;
-    }
     core->election_deadline_ns = DGRAFT_CORE_NEVER;
     reopen(core, core->write_seq);
 }
@@ -172,7 +169,7 @@ static bool contradicts(const struct dgraft_core *core, const struct dgraft_entr
     const struct dgraft_position leaders = {entry->index, entry->term};
     const struct dgraft_damage *damage = damage_at(core, entry->index);
     if (entry->index <= core->commit || entry->index > core->last.index) {
-        return false; /* committed entries are the same in every log, and there is no other to compare with */
+        return false; /* committed entries are the same in every log, and this log has none after its last */
     }
     if (damage != NULL) {
         return entry->term > damage->anchor.term;
@@ -193,7 +190,7 @@ static dgraft_index fetch_from(const struct dgraft_core *core, dgraft_index part
 static bool was_repaired(const struct dgraft_core *core, dgraft_index index, dgraft_index intact)
 {
     if (index <= core->commit || index > intact) {
-        return false; /* its term does not matter, or it is still damaged */
+        return false; /* its term does not matter, or it is not before the first damage */
     }
     return !dgraft_core_forgotten(core, index) && dgraft_core_term_at(core, index) == 0;
 }

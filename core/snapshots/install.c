@@ -35,7 +35,7 @@ static void install(struct step *step, const struct dgraft_event_snapshot_receiv
     core->apply_sent = position.index;
     core->applied = position.index;
 
-    /* Nothing changes only if this is the membership in force, and no earlier one is kept for a truncation. */
+    /* The peers are rebuilt if the membership differs, or if an earlier one is still kept for a truncation. */
     if (core->membership.index != received->membership.index || core->before.voters != 0) {
         core->membership = received->membership; /* the newest membership was in the log, which is gone [§5.1] */
         core->before = (struct dgraft_membership){.index = 0};

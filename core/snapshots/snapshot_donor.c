@@ -24,8 +24,8 @@
  *     it. */
 #include "parts.h"
 
-/* A donor that has been silent for so many election timeouts is given up. It was asked four times in each, so that is
- * no chance loss, and changing donors discards what was received. */
+/* A donor that has been silent for so many election timeouts is given up. It was asked four times in each, so random
+ * loss is unlikely. It is not given up sooner, because changing donors discards what was received. */
 #define DONOR_SILENT_TIMEOUTS 4u
 
 /* If any node can lead, one is elected within two election timeouts. */
