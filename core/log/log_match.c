@@ -63,22 +63,22 @@ static void look_up_term(struct step *step, struct dgraft_position leaders)
 }
 
 dgraft_index dgraft_core_agreed(struct step *step, const struct dgraft_append *append, dgraft_index from,
-                                dgraft_index limit, bool *parts)
+                                dgraft_index limit, bool *differs)
 {
     /* An unknown term does not end the search: a later entry that is the same settles all before it. */
     dgraft_index same = from;
     struct dgraft_position entry = {0, 0};
-    *parts = false;
-    for (dgraft_index index = from + 1; index <= limit && !*parts; index++) {
+    *differs = false;
+    for (dgraft_index index = from + 1; index <= limit && !*differs; index++) {
         entry = (struct dgraft_position){index, append->entries[index - append->prev.index - 1].term};
         const enum agreement agreement = dgraft_core_agreement(step->core, entry);
         if (agreement == AGREEMENT_SAME) {
             same = index;
         }
-        *parts = agreement == AGREEMENT_OTHER;
+        *differs = agreement == AGREEMENT_OTHER;
     }
 
-    if (same < limit && !*parts) {
+    if (same < limit && !*differs) {
         look_up_term(step, entry);
     }
     return same;

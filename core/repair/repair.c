@@ -210,16 +210,16 @@ static void detect_conflict(struct dgraft_core *core, const struct dgraft_append
         return;
     }
 
-    bool known = true;
+    bool terms_known = true;
     for (uint32_t i = 0; i < append->count; i++) {
         const struct dgraft_entry *entry = &append->entries[i];
         if (was_repaired(core, entry->index, intact)) {
-            known = false;
+            terms_known = false;
         }
         if (!contradicts(core, entry)) {
             continue;
         }
-        if (!known) { /* the logs may differ earlier, in repaired entries, whose terms the next START reports */
+        if (!terms_known) { /* the logs may differ earlier, in repaired entries, whose terms the next START reports */
             reopen(core, core->write_seq);
             return;
         }
@@ -364,8 +364,8 @@ static void verify_intact(struct step *step, const struct dgraft_append *append,
     const dgraft_index prev = append->prev.index;
     const dgraft_index end = prev + append->count;
     const dgraft_index known_same = dgraft_core_min(dgraft_core_max(prev, dgraft_core_min(core->commit, end)), intact);
-    bool parts = false;
-    const dgraft_index same = dgraft_core_agreed(step, append, known_same, dgraft_core_min(end, intact), &parts);
+    bool differs = false;
+    const dgraft_index same = dgraft_core_agreed(step, append, known_same, dgraft_core_min(end, intact), &differs);
 
     core->verified = dgraft_core_max(core->verified, same);
     core->commit = dgraft_core_max(core->commit, dgraft_core_min(append->commit, same));
@@ -465,8 +465,8 @@ static void finish_mend(struct dgraft_core *core)
 
     /* The entries that a peer supplied may be among those that the leader's log contradicts. Then the conflict no
      * longer begins at the damage, and only their terms can show where it does. */
-    const bool parts = core->conflict_term == core->term && core->conflict.first == core->repair_first.index;
-    if (core->damage_count == 0 || (parts && core->conflict.first < core->damage[0].damage.first)) {
+    const bool mends_conflict = core->conflict_term == core->term && core->conflict.first == core->repair_first.index;
+    if (core->damage_count == 0 || (mends_conflict && core->conflict.first < core->damage[0].damage.first)) {
         reopen(core, core->write_seq);
     }
 }

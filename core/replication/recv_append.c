@@ -139,14 +139,14 @@ static bool store_entries(struct step *step, const struct dgraft_append *append,
     const dgraft_index end = prev + append->count;
     const dgraft_index committed = prev + committed_count(core, append);
     const dgraft_index here = dgraft_core_max(committed, dgraft_core_min(end, core->last.index));
-    bool parts = false;
-    const dgraft_index keep = dgraft_core_agreed(step, append, committed, here, &parts);
+    bool differs = false;
+    const dgraft_index keep = dgraft_core_agreed(step, append, committed, here, &differs);
 
     *taken = keep;
     if (keep == end) {
         return true; /* a repeated or late append must not truncate the entries after it */
     }
-    if (keep < here && !parts) {
+    if (keep < here && !differs) {
         return true; /* whether the next entry differs is unknown until the host has looked up its term */
     }
     if (!dgraft_core_members_can_roll_back(core, keep)) {

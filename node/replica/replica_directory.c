@@ -118,9 +118,9 @@ bool dgraft_replica_make_directory(struct dgraft_replica *replica, struct dgraft
 }
 
 /* Commands could make the state fail, or take the room that its snapshot needs. */
-void dgraft_replica_await_first_save(struct dgraft_replica *replica)
+void dgraft_replica_await_initial_snapshot(struct dgraft_replica *replica)
 {
-    if (replica->extension.may_predate_log && dgraft_node_lacks_first_save(replica->node)) {
+    if (replica->extension.may_predate_log && dgraft_node_lacks_initial_snapshot(replica->node)) {
         (void)dgraft_replica_save_own(replica, NULL, 0); /* `log` gets the cause, and the driver tries again */
     }
 }

@@ -15,7 +15,7 @@ bool dgraft_replica_is_unfinished(const struct dgraft_replica *replica);
 bool dgraft_replica_make_directory(struct dgraft_replica *replica, struct dgraft_state_machine *machine,
                                    const struct dgraft_key *keys, struct dgraft_why *why);
 /* Waits, for a limited time, until an only member that may have data from before its log has tried to save it. */
-void dgraft_replica_await_first_save(struct dgraft_replica *replica);
+void dgraft_replica_await_initial_snapshot(struct dgraft_replica *replica);
 /* Completes the sentence of a start that has failed with this status. */
 void dgraft_replica_explain_refusal(struct dgraft_replica *replica, const struct dgraft_bookmark *bookmark,
                                     enum dgraft_status status, struct dgraft_why *why);

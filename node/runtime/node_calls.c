@@ -122,10 +122,10 @@ bool dgraft_node_began_as_member(const struct dgraft_node *node)
     return node->began_as_member;
 }
 
-bool dgraft_node_lacks_first_save(struct dgraft_node *node)
+bool dgraft_node_lacks_initial_snapshot(struct dgraft_node *node)
 {
     (void)pthread_mutex_lock(&node->loop.turn);
-    const bool lacks = dgraft_driver_lacks_first_save(node->loop.driver);
+    const bool lacks = dgraft_driver_lacks_initial_snapshot(node->loop.driver);
     (void)pthread_mutex_unlock(&node->loop.turn);
     return lacks;
 }

@@ -34,8 +34,8 @@ bool dgraft_node_has_member(struct dgraft_node *node, dgraft_node_id id);
 /* Returns whether this node was a member by its own files, before any leader could send it a removal. */
 bool dgraft_node_began_as_member(const struct dgraft_node *node);
 
-/* As dgraft_driver_lacks_first_save. */
-bool dgraft_node_lacks_first_save(struct dgraft_node *node);
+/* As dgraft_driver_lacks_initial_snapshot. */
+bool dgraft_node_lacks_initial_snapshot(struct dgraft_node *node);
 
 /* As dgraft_driver_removed. */
 dgraft_node_set dgraft_node_removed(struct dgraft_node *node);
@@ -49,7 +49,8 @@ void dgraft_node_set_caller(struct dgraft_node *node, const struct driver_upper_
 /* For a callback that will take long: lets a standby thread take over the loop at once. */
 void dgraft_node_call_standby(struct dgraft_node *node);
 
-/* Asks the threads that run turns to end. Returns whether they have, so that dgraft_node_close waits for no callback. */
+/* Asks the threads that run turns to end. Returns whether they have, so that dgraft_node_close waits for no
+ * callback. */
 bool dgraft_node_end_turns(struct dgraft_node *node);
 
 /* Makes the node take a turn, because its caller has work. It may be called in callbacks, too. */

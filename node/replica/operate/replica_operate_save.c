@@ -16,7 +16,7 @@ static bool step_save(struct call *call, struct dgraft_driver *driver, const str
         const dgraft_index ahead = dgraft_driver_state_index(driver);
         save->save_index = dgraft_max(ahead, status->core.applied);
     }
-    if (save->save_index == 0 && dgraft_driver_lacks_first_save(driver)) {
+    if (save->save_index == 0 && dgraft_driver_lacks_initial_snapshot(driver)) {
         save->save_index = 1;
     }
     if (!dgraft_calls_mark_sent(call)) {

@@ -60,7 +60,7 @@ static void pass(void *context)
     (void)context;
 }
 
-static void let_in(enum snapshot_calls calls)
+static void set_threads(enum snapshot_calls calls)
 {
     for (dgraft_node_id id = 1; id <= 3; id++) {
         dgraft_driver_set_threads(cluster.nodes[id].driver,
@@ -82,7 +82,7 @@ static dgraft_node_id begin(void)
         options->sink = (struct dgraft_log_sink){.context = &cluster.nodes[id], .log = on_log};
     }
     rig_start_all(&cluster);
-    let_in(SNAPSHOT_CALLS_LIKE_APPLY);
+    set_threads(SNAPSHOT_CALLS_LIKE_APPLY);
     rig_commit(&cluster, 5);
     cr_assert(rig_settled(&cluster, 1000));
     return rig_lead(&cluster);
@@ -313,7 +313,7 @@ static bool write_in_the_turn(struct dgraft_snapshot_writer *writer, const uint8
 Test(snapshotter_save, other_programs_may_still_use_the_driver_in_their_snapshot)
 {
     const dgraft_node_id leader = begin();
-    let_in(SNAPSHOT_CALLS_IN_TURN);
+    set_threads(SNAPSHOT_CALLS_IN_TURN);
     cr_assert_eq(save_with(leader, write_in_the_turn), 1u);
     end();
 }
