@@ -72,6 +72,6 @@ Test(a_broken_rule, is_in_the_log_before_the_process_ends)
     (void)close(log[0]);
     cr_assert_eq(waitpid(child, &status, 0), child);
     cr_assert(WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT, "%x: %s", (unsigned)status, said);
-    cr_assert_not_null(strstr(said, "accept: core->last.term == core->term"), "%s", said);
+    cr_assert_not_null(strstr(said, "accept_proposals: core->last.term == core->term"), "%s", said);
     lone_close(&lone);
 }
