@@ -27,8 +27,9 @@ void dgraft_config_defaults(struct dgraft_config *config, dgraft_node_id self)
     };
 }
 
-/* The upper limits on counts keep a core's block and its actions within a few megabytes. Two heartbeats must fit into
- * an election timeout, so that one lost heartbeat causes no election. The shortest timeout is therefore 3 ns. */
+/* The upper limits on counts keep a core's block and its actions within a few megabytes. Two heartbeat intervals must
+ * be shorter than an election timeout, so that one lost heartbeat causes no election. The shortest timeout is therefore
+ * 3 ns. */
 static const char *fault_of(const struct dgraft_config *config)
 {
     if (!dgraft_node_id_valid(config->self)) {

@@ -231,7 +231,7 @@ static const char *check_leader(const struct dgraft_core *core)
         return "what a leader committed, a majority holds durably";
     }
 
-    /* A new leader may inherit two whose commit it has not learned yet. */
+    /* A new leader may inherit two memberships whose commit it has not learned yet. */
     if (core->before.voters != 0 && core->membership.index > core->term_start && core->before.index > core->commit) {
         return "at most one membership of a leader's log is uncommitted";
     }

@@ -69,13 +69,13 @@ void dgraft_core_recv_pre_vote_request(struct step *step, const struct dgraft_me
         refuse_vote(step, message, DGRAFT_REFUSE_TERM);
     } else if (dgraft_core_leader_alive(core)) {
         refuse_vote(step, message, DGRAFT_REFUSE_LEADER_ALIVE);
-        dgraft_core_pre_vote_defer(core, message); /* granted after all if the leader's port turns out to be closed */
+        dgraft_core_pre_vote_defer(core, message); /* it may be granted later, if the leader's port is closed */
     } else if (may_have_forgotten(core)) {
         refuse_vote(step, message, DGRAFT_REFUSE_RECOVERING);
     } else if (log_behind(core, message)) {
         refuse_vote(step, message, DGRAFT_REFUSE_LOG);
     } else if (dgraft_core_pre_vote_yield(step, message)) {
-        /* Otherwise this node is an early pre-candidate that ranks higher. It then repeats its own request instead of
+        /* An early pre-candidate that ranks higher does not yield. It repeats its own request instead of
          * replying, so that the two do not split the vote (leader_crash.c). */
         send_vote_reply(step, message, DGRAFT_MESSAGE_PRE_VOTE_GRANT, 0);
     }

@@ -193,7 +193,7 @@ static bool choose_target(struct dgraft_core *core)
         return false;
     }
 
-    /* awaits_mature_voter starts the timer of that wait, so it is called last. */
+    /* awaits_mature_voter starts a timer, so it is called only if a mature voter may still answer. */
     const dgraft_node_set mature = mature_voters(core);
     const bool mature_may_answer = mature != 0 && (ready & mature) == 0;
     if (mature_may_answer && awaits_mature_voter(core)) {

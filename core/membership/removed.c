@@ -36,7 +36,8 @@ void dgraft_core_departing_add(struct dgraft_core *core)
     }
 }
 
-/* Forgets the removed nodes when the leadership ends. The next leader tells them again. */
+/* Forgets the removed nodes when the leadership ends. The next leader tells those that the newest change has removed,
+ * if it still knows the previous membership. */
 void dgraft_core_departing_end(struct dgraft_core *core)
 {
     core->departing_round = 0;

@@ -21,9 +21,9 @@
  * BACKUP also has a longer form, with a ticket, which raftctl uses: see docs/wire-format.md.
  *
  * SNAPSHOT, TRANSFER and CHANGE name the state that they are meant for, so a replayed request does nothing. Copy these
- * fields from the status: `transfers` is its `requests.transfers`, which counts the TRANSFER requests that the node has
- * accepted since its start. `membership` is its `membership.checksum` and `membership.index`, which identify the entry
- * that lists the members.
+ * fields from the status: `transfers` is its `requests.transfers`, which counts the node's attempts to begin a
+ * transfer, including refused ones. `membership` is its `membership.checksum` and `membership.index`, which identify
+ * the entry that lists the members.
  *
  * A request that has already taken effect is answered OK. Any other outdated TRANSFER or CHANGE is REFUSED with an
  * `index` other than 0: fetch the status, and ask again. A SNAPSHOT for another disk id is REFUSED with `index` 0.

@@ -185,7 +185,7 @@ Test(forwarder, learns_of_the_commit_at_once)
     const struct command *command = propose(follower, 0);
     rig_run(&cluster, 10);
     cr_assert_eq(command->answers, 1);
-    command = propose(follower, 0); /* it is not rare, so idle followers are told only after 31 ms */
+    command = propose(follower, 0); /* so soon after the last one, idle followers are told only after 31 ms */
     rig_run(&cluster, 10);
     cr_assert_eq(command->answers, 1);
     cluster.nodes[follower].stalls = true; /* the others commit the next one without it */
