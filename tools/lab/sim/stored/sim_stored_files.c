@@ -12,6 +12,8 @@
 #define RECEIVED_DRAFT  SIM_STORED_DIRECTORY "/" DGRAFT_SNAPSHOT_PART_FILE
 #define ASIDE_PREFIX    SIM_STORED_DIRECTORY "/aside."
 #define ASIDE_FIRST     SIM_STORED_DIRECTORY "/" DGRAFT_ASIDE_FIRST_FILE
+#define ASIDE_TRUSTED   SIM_STORED_DIRECTORY "/" DGRAFT_ASIDE_TRUSTED_FILE
+#define ASIDE_LAST      SIM_STORED_DIRECTORY "/" DGRAFT_ASIDE_LAST_FILE
 
 /* A new name may need a new block of the directory. Per million renames on a disk with a limit, and of those that set a
  * snapshot aside, which seldom meet one. */
@@ -229,17 +231,26 @@ static void plant_aside(struct sim_stored_member *member, const char *path, cons
 /* The damage matters only if the file could overwrite another. Few seeds have so many incidents by themselves. */
 void sim_stored_damage_older_snapshot(struct sim_stored_member *member)
 {
-    char path[SIM_DISK_PATH_BYTES];
-    (void)snprintf(path, sizeof path, "%s",
-                   sim_stored_snapshot_before(member, sim_stored_snapshot_before(member, NULL)));
-    if (!sim_stored_has_suspect_snapshot(member) || !is_whole(member, path) ||
-        !sim_random_chance(&member->disk->random, SIM_PERCENT(50))) {
+    struct dgraft_fs *fs = &member->disk->fs;
+    const char *newest = sim_stored_snapshot_before(member, NULL);
+    if (member->world->plan.members == 1 || kind_of(member, newest) != SUSPECT_SNAPSHOT || !is_whole(member, newest)) {
         return;
     }
 
-    sim_stored_note(member, SIM_COUNT_STORED_SNAPSHOT_DAMAGED);
+    char path[SIM_DISK_PATH_BYTES];
+    (void)snprintf(path, sizeof path, "%s", sim_stored_snapshot_before(member, newest));
+    if (!is_whole(member, path) || !sim_random_chance(&member->disk->random, SIM_PERCENT(50))) {
+        return;
+    }
+
+    const bool is_trusted = kind_of(member, path) == TRUSTED_SNAPSHOT;
     plant_aside(member, path, ASIDE_FIRST);
-    plant_aside(member, path, SIM_STORED_DIRECTORY "/" DGRAFT_ASIDE_TRUSTED_FILE);
+    plant_aside(member, path, is_trusted ? ASIDE_TRUSTED : ASIDE_LAST);
+    if (member->plain_ops->sync_directory(fs, SIM_STORED_DIRECTORY) != 0) {
+        return; /* a power failure could take the newest snapshot away, and leave only the damaged one */
+    }
+
+    sim_stored_note(member, SIM_COUNT_STORED_SNAPSHOT_DAMAGED);
     dgraft_sim_disk_rot(member->disk, path, DGRAFT_BLOCK_BYTES, 0);
     if (strcmp(path, member->last_trusted) == 0) {
         member->last_trusted[0] = '\0';

@@ -208,7 +208,8 @@ static void open_replica(void *context)
     sim_trace_line(&world->run->trace, member->id, "stored: does not open: %s", why.text);
 
     /* A member that has to join gives up if no leader answers in time, and is started again. */
-    const bool has_given_up = world->plan.members > 1 && world->now_ns >= gives_up_ns;
+    const bool has_given_up =
+        why.code == DGRAFT_STATUS_CONFIG && world->plan.members > 1 && world->now_ns >= gives_up_ns;
     if (!has_given_up) {
         explain_refusal(member, &why);
     }
