@@ -16,6 +16,7 @@ static struct dgraft_transport *nodes[4]; /* by id; NULL: closed */
 
 static bool sockets_fail;
 
+/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp,readability-identifier-naming) */
 int __real_nng_bus0_open(nng_socket *socket);
 int __wrap_nng_bus0_open(nng_socket *socket);
 
@@ -23,6 +24,7 @@ int __wrap_nng_bus0_open(nng_socket *socket)
 {
     return sockets_fail ? NNG_ENOMEM : __real_nng_bus0_open(socket);
 }
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp,readability-identifier-naming) */
 
 static void open_nodes(void)
 {
