@@ -97,7 +97,7 @@ bool dgraft_core_disk_foreign(struct step *step, struct peer *peer, const struct
         return false; /* its host uses no disk ids */
     }
     if (peer->disk_id == 0 && message->generation == 0) {
-        return false; /* there is none to compare it with yet */
+        return false; /* the member's disk id is not known yet */
     }
     if (message->store == peer->disk_id) {
         forget_foreign(step->core, peer);

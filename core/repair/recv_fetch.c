@@ -63,7 +63,7 @@ void dgraft_core_recv_fetch(struct step *step, struct peer *peer, const struct d
     struct dgraft_core *core = step->core;
     const struct dgraft_fetch *fetch = &message->u.fetch;
 
-    /* A reply needs a durable term (rule C4), and a log that is not about to be read anew. The sender will ask
+    /* A reply needs a durable term (rule C4), and a log that is not about to be reopened. The sender will ask
      * again. */
     const bool can_answer = dgraft_core_state_durable(core) && !core->reopen_due;
     if (!fetch_valid(message) || !can_answer) {

@@ -32,8 +32,8 @@
  *      acknowledge it and apply it. The core does not know the term of a repaired entry; the next START reports it. */
 #include "parts.h"
 
-/* The anchor is the intact entry after the damage. If there is none, it is the last position, which storage keeps
- * apart. */
+/* The anchor is the intact entry after the damage. If the damage ends the log, it is the last position, which storage
+ * records separately. */
 static bool anchor_valid(const struct dgraft_damage *damage, struct dgraft_position last)
 {
     if (damage->anchor.term == 0) {

@@ -100,7 +100,7 @@ static void handle_chunk(struct step *step, const struct dgraft_message *message
         dgraft_core_receiving_begin(core, snapshot);
     }
 
-    /* Each leader counts its rounds anew. */
+    /* Each leader's rounds begin at 1. */
     const uint64_t before = core->receiving_term == message->term ? core->receiving_round : 0;
     core->receiving_term = message->term;
     core->receiving_round = dgraft_core_max(before, chunk->round);
