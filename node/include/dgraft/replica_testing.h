@@ -83,51 +83,50 @@ struct dgraft_replica_check_report {
     char why[DGRAFT_REPLICA_WHY_BYTES]; /* what was found and what to do; or what was checked, and what was not */
 };
 
-/* Runs commands as members would, in about forty processes, and compares results and states. Let your test fail unless
- * it returns FOUND_NOTHING. Of `options` it uses `state`, which must be as before the first command, `apply`, `save`,
- * `freeze`, `load` or `load_from`, `digest`, `version` and `program`. With `commit` it needs `open`. It needs no port,
- * and without `open` it writes no file. The report says what it could not see. `report` may be NULL.
+/* Runs commands as members would, in about forty forked processes, and compares results and states. Let your test fail
+ * unless it returns FOUND_NOTHING. `report`, which may be NULL, also says what was not checked.
  *
- * It returns NOT_CHECKED if a comparison never took place although you gave the functions for it: if `save` or `digest`
- * fails for every state after a command, or if no command has the version of `older`. A check without commands passes,
- * and so does a `path` that has none of that version.
+ *     options  It uses `state`, which must be as before the first command, `apply`, `save`, `freeze`, `load` or
+ *              `load_from`, `digest`, `version` and `program`. `commit` needs `open`. `own_loop` is ignored.
+ *     states   Compared by `digest`, or else by how often each byte value occurs in what `save` writes. Only results
+ *              are compared if there is no `save`, or if two saves of one state differ, as with a gzip header's time.
+ *     varied   Process ids, the time, the seeds of rand() and drand48(), unset memory, and the addresses of local
+ *              variables and new allocations. A saved state is loaded into a fresh, an older or a newer one. Some runs
+ *              differ only in one *condition*, which the report names: `caller_waits`, the time zone, the locale or the
+ *              rounding mode.
+ *     open     The options that it returns replace `options`, which may be NULL. They need `commit` and `roll_back`,
+ *              and `older` must be NULL. Each process gets a temporary folder in $TMPDIR. The check varies and rolls
+ *              back batches, and applies commands between `freeze` and `save`. It reopens the store after an exit, and
+ *              after each of 20 kills that follow single writes in `commit`.
+ *     caller   Your state is unchanged if it is all in private memory. Other threads must hold no lock that your
+ *              functions need. Flush the streams that those write to, except stdout and stderr. Do not open the store
+ *              first: its threads and locks would not survive fork. A fuzzer sees no coverage from other processes, so
+ *              let it call `apply`, too.
+ *     cost     Each command is applied about 25 times, or 80 with `open`; up to twice as often without `digest`. No
+ *              port is needed, and no file without `open`.
  *
- * It also returns NOT_CHECKED if `save`, `freeze` or `digest` fails after the last command, after the last one of
- * `older`, or for the state in a backup. A `save` or `freeze` that cannot work there must postpone with
- * dgraft_replica_save_later. Earlier failures are only counted in `why`.
+ * It returns NOT_CHECKED in these cases:
  *
- * States are compared by `digest`. Without one, the check compares how often each byte value occurs in what `save`
- * writes. Equal states can be saved differently, so a difference is NOT_CHECKED, and a `digest` settles it. If two
- * saves of one state differ, as with the time in a gzip header, or if there is no `save`, only results are compared.
+ *     missed   `save` or `digest` fails for every state after a command, or no command has the version of `older`. But
+ *              a check without commands passes, and so does a `path` with none of that version.
+ *     failed   `save`, `freeze` or `digest` fails after the last command, after the last one of `older`, or for a
+ *              backup's state. There, `save` and `freeze` must work or call dgraft_replica_save_later. Earlier failures
+ *              are only counted in `why`.
+ *     unsure   Without `digest`, two saves differ, which equal states may cause.
+ *     crashed  A function crashes or hangs only under one such condition, or may have missed the program's signal
+ *              handlers or other threads, such as Go's.
  *
- * The processes differ in their ids, the time, the seeds of rand() and drand48(), the contents of unset memory, and the
- * addresses of local variables and of memory that your functions allocate. Some load a saved state into a fresh one,
- * and some into an older or newer one. Some differ only in `caller_waits`, the time zone, the locale or the rounding
- * mode, and the report names which. They are made by fork, so the check cannot find a dependence on what they inherit:
- * the rest of the environment, and the addresses of functions, static variables, `state` and earlier allocations.
+ * It can miss these:
  *
- * With `open`, the check uses the options that `open` returns, which need `commit` and `roll_back`. `options` is
- * ignored and may be NULL, and `older` must be NULL. Each process gets a folder in $TMPDIR, which is removed
- * afterwards. The check then also varies the size of batches, rolls batches back, and applies commands between `freeze`
- * and `save`. It opens the store again after an exit, and after each of 20 kills in `commit`. These follow single
- * writes to the folder; a store that writes only through mmap is killed by a timer, which may miss a second
- * transaction, so check LMDB without MDB_WRITEMAP. Do not open the store in the calling process first: its threads and
- * locks would not survive fork.
- *
- * Some limits remain. Data that `save`, `load` or `commit` leaves out is found only if `digest`, a result or a later
- * save shows it; pickles are compared only right after a load. `clear` and `is_empty` are not called, and `load` is not
- * interrupted. Power failures are not checked: after a kill, the files still get all that was written to them. Replies
- * are not compared, because they may differ between members, and `query` is not called. `own_loop` is ignored.
- *
- * A crash or hang is NOT_CHECKED, with the reason, if it happens only under one of the four conditions above, or if the
- * function may have missed the program's signal handlers or other threads, such as those of Go's runtime.
- *
- * Your state is not changed, if it is all in this process's private memory. Other threads may run, but must not hold a
- * lock that your functions need. Flush any stream other than stdout and stderr that your functions write to. A fuzzer
- * sees no coverage from other processes, so let it call `apply` itself, too.
- *
- * Each command is applied about twenty-five times, or eighty with `open`, and up to twice as often without `digest`. A
- * difference that later commands undo may be missed, because a slow or stored state is not compared after each one. */
+ *     fork     A dependence on what the processes inherit: the rest of the environment, and the addresses of functions,
+ *              static variables, `state` and earlier allocations.
+ *     omitted  Data that `save`, `load` or `commit` leaves out, unless `digest`, a result or a later save shows it.
+ *              Pickles are compared only right after a load.
+ *     undone   A difference that later commands undo: a slow or stored state is not compared after each one.
+ *     mmap     A second transaction in a store that writes only through mmap, because a timer then does the kills. So
+ *              check LMDB without MDB_WRITEMAP.
+ *     untried  Bugs in `query`, `clear`, `is_empty` or an interrupted `load`; power failures, because a kill loses no
+ *              write; and replies, which may differ between members. */
 enum dgraft_replica_finding dgraft_replica_check(const struct dgraft_replica_options *options,
                                                  const struct dgraft_replica_check_options *check,
                                                  struct dgraft_replica_check_report *report);
