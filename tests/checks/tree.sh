@@ -1,8 +1,8 @@
 #!/bin/bash
 # tree.sh [DIRECTORY]: rules on the tree's files that a machine can check: one subject and one name per file, none beyond
 # 800 lines, no folder beyond 40 files, nothing left for later, no way around the arrows, links in the docs that lead
-# somewhere, their width (docs.sh), the headings that programs cite (cited.sh), and a number that goes with the layout of
-# the public structs.
+# somewhere, their width (docs.sh), the headings that programs cite (cited.sh), the length of the manual and of its
+# reading path (reading.sh), and a number that goes with the layout of the public structs.
 set -euo pipefail
 # shellcheck source=tests/checks/tracked.sh
 source "$(dirname "${BASH_SOURCE[0]}")/tracked.sh"
@@ -58,5 +58,6 @@ while IFS= read -r script; do
 done < <(tracked | LC_ALL=C xargs -d '\n' awk 'FNR == 1 && /^#!.*(bash|\/sh)/ { print FILENAME } { nextfile }')
 "$checks/docs.sh" . || status=1
 [ $# -gt 0 ] || tests/checks/cited.sh || status=1
+[ $# -gt 0 ] || tests/checks/reading.sh || status=1
 [ $# -gt 0 ] || tests/checks/layout.sh || status=1
 exit $status
