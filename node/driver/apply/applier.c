@@ -211,12 +211,12 @@ void dgraft_applier_begin_snapshot_call(struct applier *applier)
 
 void dgraft_applier_end_snapshot_call(struct applier *applier)
 {
-    if (applier->snapshot_call_ns != 0) {
-        dgraft_base_time_callback(applier->base, CALLBACK_SAVE, applier->snapshot_call_ns);
-        applier->snapshot_call_ns = 0;
-    }
     if (applier->in_snapshot_call) {
         dgraft_base_end_apply(applier->base);
+    }
+    if (applier->snapshot_call_ns != 0) {
+        dgraft_applier_time_snapshot_call(applier, dgraft_base_machine_clock_ns(applier->base));
+        applier->snapshot_call_ns = 0;
     }
 }
 

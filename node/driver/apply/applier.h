@@ -135,7 +135,7 @@ struct applier {
     bool in_sessions;                /* the batch has a command of a session */
     bool keeps_slot;                 /* see dgraft_applier_keep_slot */
     bool in_snapshot_call;           /* `snapshot` or `restore` runs, and another thread runs brief turns */
-    dgraft_time_ns snapshot_call_ns; /* when it began; 0: none is timed */
+    dgraft_time_ns snapshot_call_ns; /* the metrics have its time up to here; 0: none is timed */
     dgraft_time_ns warn_at_ns;
     struct dgraft_applied *batch;
     struct dgraft_remembered *remembered; /* where it writes the answers to remember */
@@ -337,6 +337,11 @@ uint32_t dgraft_applier_entries_to_take(struct applier *applier, const struct dg
 /* Call it in each turn beside a call of the state machine. Returns a TRANSFER if another node should lead. */
 bool dgraft_applier_watchdog_event(struct applier *applier, struct dgraft_event *event);
 void dgraft_applier_machine_returned(struct applier *applier);
+/* Adds the time of the `snapshot` or `restore` under way to the metrics, up to this reading of the machine's clock. */
+void dgraft_applier_time_snapshot_call(struct applier *applier, dgraft_time_ns until_ns);
+/* Returns whether requests wait for the machine's `snapshot`, and that is writing bytes. The reader of a backup must
+ * then be told, or it would take this node for stalled. */
+bool dgraft_applier_save_advances(const struct applier *applier);
 /* Returns since when the call under way has run, or has waited for the program's thread; 0: only just. */
 dgraft_time_ns dgraft_applier_called_at_ns(const struct applier *applier);
 /* Notes that the call under way is not stuck. Any thread. */

@@ -14,6 +14,9 @@
 #include "applier.h"
 #include "min_max.h"
 
+/* A save advances if it has written bytes within this time. Clients repeat their requests more often. */
+#define ADVANCES_NS (2 * NS_PER_S)
+
 /* Takes the waits for the program's thread that have ended since the last look. */
 static void note_dispatches(struct applier *applier)
 {
@@ -40,6 +43,14 @@ static void count_waits(struct applier *applier, dgraft_time_ns waiting_ns)
     _Atomic uint64_t *counted_ns = &applier->base->metrics.callbacks_ns[CALLBACK_DISPATCH];
     const uint64_t before_ns = atomic_load_explicit(counted_ns, memory_order_relaxed);
     dgraft_counter_add(counted_ns, dgraft_sub_or_zero(applier->watchdog.waited_ns + waiting_ns, before_ns));
+}
+
+void dgraft_applier_time_snapshot_call(struct applier *applier, dgraft_time_ns until_ns)
+{
+    if (applier->snapshot_call_ns != 0 && until_ns > applier->snapshot_call_ns) {
+        dgraft_metrics_time_callback(&applier->base->metrics, CALLBACK_SAVE, until_ns - applier->snapshot_call_ns);
+        applier->snapshot_call_ns = until_ns;
+    }
 }
 
 static bool hears_voter(const struct applier *applier)
@@ -88,7 +99,13 @@ bool dgraft_applier_watchdog_event(struct applier *applier, struct dgraft_event 
     }
 
     const dgraft_time_ns took_ns = base->now_ns - watchdog->since_ns;
-    count_waits(applier, dgraft_machine_awaits_dispatch(&base->options.machine) ? took_ns : 0);
+    if (dgraft_machine_awaits_dispatch(&base->options.machine)) {
+        count_waits(applier, took_ns);
+    } else {
+        count_waits(applier, 0);
+        dgraft_applier_time_snapshot_call(applier, base->now_ns - watchdog->waited_ns); /* it may last for minutes */
+    }
+
     if (limit_ns == 0 || took_ns < limit_ns / 2) {
         return false;
     }
@@ -101,6 +118,11 @@ bool dgraft_applier_watchdog_event(struct applier *applier, struct dgraft_event 
 void dgraft_applier_note_progress(struct applier *applier)
 {
     atomic_store_explicit(&applier->watchdog.progressed, true, memory_order_relaxed);
+}
+
+bool dgraft_applier_save_advances(const struct applier *applier)
+{
+    return applier->in_snapshot_call && applier->base->now_ns - applier->watchdog.progress_at_ns < ADVANCES_NS;
 }
 
 dgraft_time_ns dgraft_applier_called_at_ns(const struct applier *applier)

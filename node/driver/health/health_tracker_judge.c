@@ -386,6 +386,11 @@ static void judge_progress(const struct health_tracker *health_tracker, struct d
         conclude(status, DGRAFT_HEALTH_CATCHING_UP, "%s",
                  status->lacks_room ? "this member needs a snapshot, and its disk is too full for it: free some space"
                                     : "this member is receiving or loading a snapshot: wait for it");
+    } else if (is_stuck && !is_loop_stuck && dgraft_applier_save_advances(health_tracker->applier)) {
+        conclude(status, DGRAFT_HEALTH_STUCK,
+                 "this member has been saving its state for %llu s, and commands wait for it: the save is still "
+                 "writing, so let it finish",
+                 (unsigned long long)((status->at_ns - called_at_ns) / NS_PER_S));
     } else if (is_stuck) {
         conclude_stuck(health_tracker, status, status->at_ns - called_at_ns);
     } else if (!caught_up && status->snapshot_wait_ns != 0) {

@@ -1,13 +1,17 @@
-/* The metrics count the time of each callback under its own label. */
+/* The metrics count the time of each callback under its own label, and that of `save` while it runs. */
 #include "harness.h"
 #include "temp_directory.h"
 
 #include <dgraft/caller.h>
+#include <pthread.h>
+#include <stdatomic.h>
 #include <string.h>
+#include <time.h>
 
 #define PAUSE_US 20000
 
 static struct dgraft_replica *replica;
+static atomic_bool save_may_end;
 
 static size_t apply(void *state, const void *command, size_t size, void *result)
 {
@@ -33,8 +37,12 @@ static void look(void *state, void *argument)
 
 static bool save(void *state, struct dgraft_replica_writer *writer)
 {
-    (void)state, nap_us(PAUSE_US);
-    dgraft_replica_write(writer, "x", 1);
+    static const char block[1 << 16];
+    (void)state;
+    while (!atomic_load(&save_may_end)) {
+        dgraft_replica_write(writer, block, sizeof block);
+        nap_us(PAUSE_US);
+    }
     return true;
 }
 
@@ -59,6 +67,21 @@ static double seconds_in(const char *callback)
 static void await_time(const char *callback)
 {
     AWAIT(seconds_in(callback) >= PAUSE_US / 1e6);
+}
+
+static bool says_it_saves(void)
+{
+    struct dgraft_replica_status status;
+    dgraft_replica_get_status(replica, &status);
+    return strstr(status.why, "saving its state") != NULL;
+}
+
+static void *watch_save(void *argument)
+{
+    AWAIT(says_it_saves());
+    AWAIT(seconds_in("save") >= 1);
+    atomic_store(&save_may_end, true);
+    return argument;
 }
 
 int main(void)
@@ -94,8 +117,18 @@ int main(void)
     const struct dgraft_replica_call patient = {.timeout_ms = PATIENCE_MS};
     CHECK(dgraft_replica_read_with(replica, look, &patient, &result) == DGRAFT_REPLICA_DONE, "%s", result.why);
     await_time("look");
+
+    pthread_t watcher;
+    struct timespec began;
+    struct timespec ended;
+    (void)clock_gettime(CLOCK_BOOTTIME, &began);
+    CHECK(pthread_create(&watcher, NULL, watch_save, NULL) == 0, "no thread");
     CHECK(dgraft_replica_save(replica, &result, PATIENCE_MS) == DGRAFT_REPLICA_DONE, "%s", result.why);
-    await_time("save");
+    (void)pthread_join(watcher, NULL);
+    const double counted_s = seconds_in("save");
+    (void)clock_gettime(CLOCK_BOOTTIME, &ended);
+    CHECK(counted_s < (double)(ended.tv_sec - began.tv_sec) + (double)(ended.tv_nsec - began.tv_nsec) / 1e9,
+          "the save counts twice");
 
     dgraft_caller_close(caller);
     dgraft_replica_close(replica);

@@ -147,10 +147,10 @@ static bool save_slowly(void *context, struct dgraft_snapshot_writer *writer)
 {
     const struct snapshotter *snapshotter = &node->driver->snapshotter;
     rig_run(&cluster, 2100);
-    cr_assert_not(dgraft_backups_save_advances(snapshotter));
+    cr_assert_not(dgraft_applier_save_advances(snapshotter->applier));
     cr_assert(dgraft_snapshot_write(writer, "x", 1));
     rig_run(&cluster, 5);
-    cr_assert(dgraft_backups_save_advances(snapshotter));
+    cr_assert(dgraft_applier_save_advances(snapshotter->applier));
     return plain.snapshot(context, writer);
 }
 
@@ -167,7 +167,7 @@ Test(backup, shows_that_a_long_save_advances)
     dgraft_driver_set_threads(node->driver, &threads);
     for (enum backup_method method = BACKUP_FROM_DISK; method <= BACKUP_FROM_MEMORY; method++) {
         cr_assert_eq(prepare(method, method), DGRAFT_OK);
-        cr_assert_not(dgraft_backups_save_advances(&node->driver->snapshotter));
+        cr_assert_not(dgraft_applier_save_advances(&node->driver->applier));
         dgraft_driver_backup_end(node->driver, method);
     }
 }
