@@ -62,6 +62,8 @@ struct metrics {
     struct histogram commit;
     struct histogram applied;
     struct histogram apply;
+    struct histogram timer_lateness; /* written by the background thread */
+    _Atomic uint64_t applied_bytes;
     _Atomic uint64_t callbacks_ns[CALLBACK_KINDS];             /* written by the thread that calls the program */
     _Atomic uint64_t proposals[DGRAFT_PROPOSAL_FORGOTTEN + 1]; /* by fate */
     _Atomic uint64_t calls;                                    /* of a replica, under way; written with its lock */

@@ -152,6 +152,9 @@ static void write_durations(struct writer *out, const struct metrics *recorded)
     begin_typed(out, "applied_duration_seconds", "histogram",
                 "Time from appending an entry to having applied it, while this node leads.");
     sample_histogram(out, &recorded->applied);
+    begin_typed(out, "timer_lateness_seconds", "histogram",
+                "How late a thread woke for a timer. It is measured only while raftctl is reading the metrics.");
+    sample_histogram(out, &recorded->timer_lateness);
 }
 
 static void write_callbacks(struct writer *out, const struct metrics *recorded)
@@ -279,6 +282,9 @@ static void write_traffic(struct writer *out, const struct metrics_source *sourc
     for (unsigned fate = DGRAFT_PROPOSAL_COMMITTED; fate <= DGRAFT_PROPOSAL_FORGOTTEN; fate++) {
         sample_with(out, "outcome", outcomes[fate], atomic_load(&source->recorded->proposals[fate]));
     }
+
+    single(out, "applied_bytes_total", atomic_load(&source->recorded->applied_bytes),
+           "Bytes of the commands that this node has applied.");
 
     const uint64_t calls = atomic_load(&source->recorded->calls);
     single(out, "calls_under_way",

@@ -4,6 +4,7 @@
 #include "clock.h"
 #include "driver_private.h"
 #include "library_thread.h"
+#include "metrics_record.h"
 
 #include <errno.h>
 #include <time.h>
@@ -16,11 +17,27 @@
 
 #define MEASURE_WAIT_NS (500 * NS_PER_MS)
 
+/* A watch outlasts the interval of `raftctl status --slow`. Its timer is far shorter than a CPU limit's usual period. */
+#define WATCH_NS       (10 * NS_PER_S)
+#define WATCH_TIMER_NS (20 * NS_PER_MS)
+
 /* Waits for a signal. Returns true if there was none for this long. */
 static bool wait_for(struct background_thread *background, pthread_cond_t *signal, uint64_t wait_ns)
 {
     const struct timespec until = clock_deadline(CLOCK_MONOTONIC, wait_ns);
     return pthread_cond_timedwait(signal, &background->lock, &until) == ETIMEDOUT;
+}
+
+/* Waits for a signal, or for a short timer, whose lateness it records. */
+static void wait_and_time(struct background_thread *background)
+{
+    const uint64_t due_ns = clock_now_ns(CLOCK_MONOTONIC) + WATCH_TIMER_NS;
+    (void)wait_for(background, &background->wanted, WATCH_TIMER_NS);
+
+    const uint64_t now_ns = clock_now_ns(CLOCK_MONOTONIC);
+    if (now_ns >= due_ns) {
+        dgraft_histogram_add(&dgraft_driver_recorded(background->driver)->timer_lateness, now_ns - due_ns, 1);
+    }
 }
 
 /* Waits until there is work, until a full disk must be checked again, or until the node is quiet and the pool lacks
@@ -41,7 +58,12 @@ static void wait_for_work(struct background_thread *background)
         atomic_store(&background->awaits_quiet, true);
         background->worked(background->worked_context);
     }
-    (void)pthread_cond_wait(&background->wanted, &background->lock);
+
+    if (clock_now_ns(CLOCK_MONOTONIC) < background->watches_until_ns) {
+        wait_and_time(background);
+    } else {
+        (void)pthread_cond_wait(&background->wanted, &background->lock);
+    }
 }
 
 /* Fills the pool in slices, as long as there are no writes. */
@@ -156,6 +178,14 @@ void dgraft_background_measure(struct background_thread *background, struct dgra
         waits = !wait_for(background, &background->measured, MEASURE_WAIT_NS);
     }
     *usage = background->usage;
+    (void)pthread_mutex_unlock(&background->lock);
+}
+
+void dgraft_background_watch_timers(struct background_thread *background)
+{
+    (void)pthread_mutex_lock(&background->lock);
+    background->watches_until_ns = clock_now_ns(CLOCK_MONOTONIC) + WATCH_NS;
+    (void)pthread_cond_signal(&background->wanted);
     (void)pthread_mutex_unlock(&background->lock);
 }
 

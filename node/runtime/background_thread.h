@@ -1,7 +1,10 @@
 /* The thread that prepares segments, so that neither a turn nor a write must wait for zeros to be written. It prepares
  * the next segment at once, and the pool only while the node is quiet, because these writes compete with the log's
  * syncs. It also does the work on snapshot files. The loop and standby threads never do this themselves: a disk that
- * stalls would keep them from sending heartbeats. */
+ * stalls would keep them from sending heartbeats.
+ *
+ * On request it also measures how late its timers are, which shows whether the process gets to run. The loop's timers
+ * would not: a busy loop does not sleep, so a CPU limit stops it in a turn or a sync, which then merely looks slow. */
 #ifndef DGRAFT_NODE_BACKGROUND_THREAD_H
 #define DGRAFT_NODE_BACKGROUND_THREAD_H
 
@@ -25,6 +28,7 @@ struct background_thread {
     pthread_cond_t measured;
     atomic_bool measures;              /* a measurement was requested, and has not ended; set with the lock held */
     struct dgraft_storage_usage usage; /* the last one */
+    uint64_t watches_until_ns;         /* of CLOCK_MONOTONIC; protected by the lock */
 };
 
 void dgraft_background_init(struct background_thread *background);
@@ -48,5 +52,8 @@ dgraft_time_ns dgraft_background_watch_writes(struct background_thread *backgrou
 /* Has the thread measure the directory. Returns older figures if that takes long, so that metrics are served while the
  * disk hangs. */
 void dgraft_background_measure(struct background_thread *background, struct dgraft_storage_usage *usage);
+
+/* Has the thread record the lateness of a short timer for the next seconds. An idle node does not pay for that otherwise. */
+void dgraft_background_watch_timers(struct background_thread *background);
 
 #endif

@@ -247,6 +247,12 @@ static void publish_status(void *context)
     (void)pthread_mutex_unlock(&loop->published_lock);
 }
 
+static void watch_timers(void *context)
+{
+    struct node_loop *loop = context;
+    dgraft_background_watch_timers(&loop->background);
+}
+
 static void wake_and_pause(struct node_loop *loop)
 {
     const struct timespec pause = timespec_of_ns(STATUS_TIMEOUT_NS);
@@ -495,6 +501,7 @@ enum dgraft_status dgraft_loop_start(struct node_loop *loop)
                                            .await_peers = await_peers,
                                            .answer_meanwhile = answer_meanwhile,
                                            .publish_status = publish_status,
+                                           .watch_timers = watch_timers,
                                            .context = loop,
                                            .snapshot_calls = loop->variant.snapshot_calls};
     dgraft_driver_set_threads(loop->driver, &threads);

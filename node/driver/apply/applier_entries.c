@@ -143,6 +143,15 @@ static bool run_machine(struct applier *applier, size_t commands, const struct d
     return !rolled_back;
 }
 
+static void count_bytes(struct applier *applier, size_t commands)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < commands; i++) {
+        bytes += applier->batch[i].payload_bytes;
+    }
+    dgraft_counter_add(&applier->base->metrics.applied_bytes, bytes);
+}
+
 /* Returns how many of the commands count, unless the state is lost. A smaller batch may fit where this one has not. */
 static size_t hand_over(struct applier *applier, size_t commands)
 {
@@ -164,6 +173,7 @@ static size_t hand_over(struct applier *applier, size_t commands)
     dgraft_metrics_time_callback(&applier->base->metrics, CALLBACK_APPLY, took_ns);
     dgraft_metrics_note_applied(&applier->base->metrics, bookmark.position.index,
                                 dgraft_max(ended_ns, applier->base->now_ns));
+    count_bytes(applier, commands);
     adapt_batch(applier, commands, took_ns);
     return commands;
 }

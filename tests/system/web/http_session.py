@@ -6,6 +6,7 @@ import re
 import select
 import socket
 import subprocess
+import time
 
 from harness import PATIENCE, until
 from web_cluster import RAFTCTL, Cluster, get, state
@@ -53,12 +54,29 @@ def has_rate(cluster, address):
     return any(point["rate"] for point in state(address)["history"])
 
 
+def metric_of(address, series):
+    found = re.search(rf"^{re.escape(series)} (\S+)$", get(address, "/metrics").text, re.M)
+    return float(found[1]) if found else 0
+
+
+def has_noticed_pause(cluster):
+    """Stops node 3 for a moment. It times its timers because `raftctl serve` reads its metrics."""
+    series = 'dgraft_timer_lateness_seconds_sum{node="3"}'
+    before = metric_of(cluster.http[3], series)
+    cluster.nodes[3].pause()
+    time.sleep(0.15)
+    cluster.nodes[3].resume()
+    return metric_of(cluster.http[3], series) >= before + 0.1
+
+
 def check_slowest(cluster, address):
     """The page measures during the same five seconds."""
     measured = json.loads(cluster.raftctl("status", "--slow", "--json", "--wait", "-s", cluster.at[1], "-k",
                                           "monitor"))["slow"]
     assert [member["node"] for member in measured["members"]] == [1, 2, 3] and measured["seconds"] >= 5, measured
     until("the page's slowest stage", lambda: state(address)["slow"]["stage"] != "unknown")
+    until("node 3 to notice a pause", lambda: has_noticed_pause(cluster))
+    until("the put's bytes to count", lambda: metric_of(address, 'dgraft_applied_bytes_total{node="3"}') >= 2)
 
 
 with Cluster() as cluster:
