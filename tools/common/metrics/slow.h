@@ -24,13 +24,15 @@ struct slow_member {
     bool votes;
     bool is_healthy;
     bool has_calls;          /* commands or reads of its own program, ended or under way */
-    bool is_stuck;           /* in a callback, which its metrics count only when that returns */
+    bool is_stuck;           /* in a callback; its metrics count most of those only when they return */
     bool waits_for_snapshot; /* its log, or too many others, were full at either reading */
     double sync_s;
     double round_trip_s; /* between the leader and this member */
     double quickest_s;   /* the quickest of those round trips took at most this long */
     double shares[SLOW_CALLBACKS];
     double call_s[SLOW_CALLBACKS]; /* of one batch, or one request */
+    double late_share;             /* for which its timers were overdue, because it did not get to run */
+    double pause_s;                /* how long one such pause typically lasts, at most */
     double token_share;            /* of all its SQLite writers together, so it may exceed 1 */
     double queue;                  /* commands that wait to be committed or applied */
 };
@@ -39,7 +41,8 @@ struct slow_figures {
     double seconds;
     dgraft_node_id leader;         /* 0: no leader */
     struct dgraft_leaders leaders; /* the leader's option */
-    double entries;                /* this and the next two are the leader's */
+    double entries;                /* this and the next three are the leader's */
+    double bytes;                  /* of the commands that it has applied */
     double commit_s;
     double applied_s;
     bool entries_wait; /* at the end, the leader has entries that are not applied */
@@ -52,7 +55,9 @@ enum slow_stage {
     SLOW_STAGE_IDLE,
     SLOW_STAGE_QUICK,
     SLOW_STAGE_SNAPSHOT,
+    SLOW_STAGE_PROCESSOR,
     SLOW_STAGE_CALLBACK,
+    SLOW_STAGE_BANDWIDTH,
     SLOW_STAGE_LOSS,
     SLOW_STAGE_DISK,
     SLOW_STAGE_NETWORK,
@@ -67,6 +72,7 @@ struct slow_verdict {
     double time_s;               /* of the stage; 0: it is named for its share */
     double share;
     dgraft_node_id successor;    /* a voter that would lead far more quickly; 0: none */
+    dgraft_node_id starved;      /* a member that calls wait for and that does not get to run, whatever the stage */
     dgraft_node_set token_waits; /* members whose writers wait for half of the time, whatever the stage */
     dgraft_node_set unmeasured;  /* members that may hide the cause, because figures of theirs are unknown */
 };

@@ -9,6 +9,10 @@
 /* Larger values are not believed, so that no sum or conversion overflows. */
 #define VALUE_MAX 1e18
 
+/* The histograms' buckets that matter here. */
+static const double bounds_s[] = {0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1};
+#define BOUNDS (sizeof bounds_s / sizeof *bounds_s)
+
 struct readings {
     const json_t *before;
     const json_t *now;
@@ -79,8 +83,7 @@ static double read_mean(const struct readings *readings, const char *histogram, 
 /* Returns the bound of the lowest bucket that has grown. `peer` is a label. */
 static double read_quickest_round_trip(const struct readings *readings, const char *peer)
 {
-    static const double bounds_s[] = {0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1};
-    for (size_t i = 0; i < sizeof bounds_s / sizeof *bounds_s; i++) {
+    for (size_t i = 0; i < BOUNDS; i++) {
         char label[64];
         (void)snprintf(label, sizeof label, "%s,le=\"%g\"", peer, bounds_s[i]);
         if (read_added(readings, (struct series){"peer_round_trip_seconds", "_bucket", label}) > 0) {
@@ -88,6 +91,35 @@ static double read_quickest_round_trip(const struct readings *readings, const ch
         }
     }
     return SLOW_NONE;
+}
+
+/* Returns the bound of the bucket that holds the most lateness. Counting timers would not do: under a CPU limit, many are
+ * on time between two long pauses. Pauses beyond the last bound count for that one. */
+static double read_typical_pause(const struct readings *readings)
+{
+    double typical_s = SLOW_NONE;
+    double most_s = 0;
+    double shorter = 0;
+    for (size_t i = 0; i < BOUNDS; i++) {
+        char label[32] = "le=\"+Inf\"";
+        if (i + 1 < BOUNDS) {
+            (void)snprintf(label, sizeof label, "le=\"%g\"", bounds_s[i]);
+        }
+
+        const double up_to = read_added(readings, (struct series){"timer_lateness_seconds", "_bucket", label});
+        const double late_s = i > 0 ? (up_to - shorter) * bounds_s[i] : 0; /* the first has the punctual ones */
+        if (late_s > most_s) {
+            most_s = late_s;
+            typical_s = bounds_s[i];
+        }
+        shorter = up_to;
+    }
+    return typical_s;
+}
+
+static double limit_share(double share)
+{
+    return share < 1 ? share : 1;
 }
 
 /* A request that is refused has been through its callback, too. */
@@ -113,8 +145,7 @@ static void take_callbacks(const struct readings *readings, double seconds, stru
     }
 
     for (enum slow_callback callback = 0; callback < SLOW_CALLBACKS; callback++) {
-        const double share = divide(took_s[callback], seconds);
-        member->shares[callback] = share < 1 ? share : 1;
+        member->shares[callback] = limit_share(divide(took_s[callback], seconds));
         member->call_s[callback] = SLOW_UNKNOWN;
     }
 
@@ -139,6 +170,9 @@ static void take_member(const struct readings *readings, double seconds, const s
     member->waits_for_snapshot = read_value(readings->before, member->id, snapshot_wait) > 0 ||
                                  read_value(readings->now, member->id, snapshot_wait) > 0;
     member->token_share = divide(read_added(readings, (struct series){.family = "token_wait_seconds_total"}), seconds);
+    member->late_share =
+        limit_share(divide(read_added(readings, (struct series){"timer_lateness_seconds", .suffix = "_sum"}), seconds));
+    member->pause_s = read_typical_pause(readings);
     member->sync_s = read_mean(readings, "sync_duration_seconds", NULL);
     member->queue = SLOW_UNKNOWN;
     if (row == NULL) {
@@ -167,8 +201,11 @@ static void take_member(const struct readings *readings, double seconds, const s
 void slow_figures_take(const json_t *before, const json_t *now, double seconds, const struct status_view *view,
                        const struct status_row *best, struct slow_figures *out)
 {
-    *out = (struct slow_figures){
-        .seconds = seconds, .entries = SLOW_UNKNOWN, .commit_s = SLOW_UNKNOWN, .applied_s = SLOW_UNKNOWN};
+    *out = (struct slow_figures){.seconds = seconds,
+                                 .entries = SLOW_UNKNOWN,
+                                 .bytes = SLOW_UNKNOWN,
+                                 .commit_s = SLOW_UNKNOWN,
+                                 .applied_s = SLOW_UNKNOWN};
     if (best == NULL) {
         return;
     }
@@ -177,6 +214,7 @@ void slow_figures_take(const json_t *before, const json_t *now, double seconds, 
     out->leaders = status_leaders(best->json);
     const struct readings of_leader = {before, now, out->leader};
     out->entries = read_added(&of_leader, (struct series){"commit_duration_seconds", .suffix = "_count"});
+    out->bytes = read_added(&of_leader, (struct series){.family = "applied_bytes_total"});
     out->commit_s = read_mean(&of_leader, "commit_duration_seconds", NULL);
     out->applied_s = read_mean(&of_leader, "applied_duration_seconds", NULL);
     out->entries_wait = best->leader == best->node && best->applied < best->last;

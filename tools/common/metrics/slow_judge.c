@@ -2,9 +2,12 @@
  *
  *   1. a full log that waits for a snapshot
  *   2. callbacks that together fill half of a member's time
- *   3. loss or bandwidth, if commits take far longer than syncs and round trips explain
+ *   3. loss, if commits take far longer than syncs and round trips explain; bandwidth, if the commands are bulk
  *   4. the longest sync, round trip or callback that a call waits for; a round trip that varies widely is loss, too
  *   5. SQLite's write token
+ *
+ * A member that does not get to run lengthens every stage that it measures or takes part in. So it replaces the result
+ * of 2 to 5, unless that stage is far longer than its pauses.
  *
  * Only members that calls wait for are blamed: the leader, followers that a majority needs, and members with calls of
  * their own. */
@@ -12,6 +15,8 @@
 
 #define QUICK_S    0.01 /* no stage below this is named */
 #define BUSY_SHARE 0.5
+
+#define STUCK_SHARE 0.35 /* a member counts as stuck after two seconds, which is a little more of the interval */
 
 /* An entry may wait for the previous sync before its own, and a busy machine adds some milliseconds. */
 #define LOSS_TIMES    3
@@ -25,6 +30,15 @@
 #define VARYING_TIMES   2 /* the mean round trip, compared with the bound on the quickest */
 #define SUCCESSOR_TIMES 5 /* how much quicker its syncs must be */
 
+/* A member is starved if its timers are overdue for this part of the time. A sync or a round trip wakes several threads
+ * in turn, so it may take so many pauses. */
+#define STARVED_SHARE 0.2
+#define PAUSE_TIMES   4
+
+/* Commands are bulk if they are this large on average, or if the second amount is in flight. */
+#define LARGE_BYTES     8000
+#define IN_FLIGHT_BYTES 250000
+
 /* The voters besides the leader that answer it, the quickest first. */
 struct followers {
     unsigned count;
@@ -35,6 +49,11 @@ struct followers {
 static double larger(double a, double b)
 {
     return a > b ? a : b;
+}
+
+static double smaller(double a, double b)
+{
+    return a < b ? a : b;
 }
 
 static double path_s(const struct slow_member *follower)
@@ -83,13 +102,18 @@ static bool is_held_up(const struct slow_member *member)
     return member->waits_for_snapshot || busy_share(member) >= BUSY_SHARE;
 }
 
-/* Returns whether calls wait for a member that is held up. */
+static bool is_starved(const struct slow_member *member)
+{
+    return member->late_share >= STARVED_SHARE;
+}
+
+/* Returns whether calls wait for a member that is held up or starved. */
 static bool delays_calls(const struct slow_figures *figures, const struct followers *followers,
                          const struct slow_member *member)
 {
     unsigned unhindered = 0;
     for (unsigned i = 0; i < followers->count; i++) {
-        unhindered += !is_held_up(followers->items[i]);
+        unhindered += !is_held_up(followers->items[i]) && !is_starved(followers->items[i]);
     }
     return member->id == figures->leader || member->has_calls || (member->votes && unhindered < followers->needed);
 }
@@ -97,8 +121,9 @@ static bool delays_calls(const struct slow_figures *figures, const struct follow
 static struct slow_verdict blame_callbacks(const struct slow_member *member)
 {
     struct slow_verdict verdict = {.stage = SLOW_STAGE_CALLBACK, .member = member->id, .callback = SLOW_CALLBACKS};
-    /* A callback counts only when it returns, but the wait for a loop counts while it lasts. */
-    const bool is_unknown = member->is_stuck && member->shares[SLOW_DISPATCH] < BUSY_SHARE;
+    /* A save and the wait for a loop count while they last, but other callbacks only when they return. */
+    const double under_way = larger(member->shares[SLOW_SAVE], 0) + larger(member->shares[SLOW_DISPATCH], 0);
+    const bool is_unknown = member->is_stuck && under_way < STUCK_SHARE;
     for (enum slow_callback callback = 0; callback < SLOW_CALLBACKS && !is_unknown; callback++) {
         if (member->shares[callback] > verdict.share) {
             verdict.callback = callback;
@@ -168,7 +193,7 @@ static dgraft_node_id find_successor(const struct slow_member *leader, const str
     unsigned quick = 0;
     for (unsigned i = 0; i < followers->count; i++) {
         const struct slow_member *follower = followers->items[i];
-        if (follower->is_healthy && !is_held_up(follower) && follower->sync_s >= 0 &&
+        if (follower->is_healthy && !is_held_up(follower) && !is_starved(follower) && follower->sync_s >= 0 &&
             SUCCESSOR_TIMES * path_s(follower) <= leader->sync_s) {
             successor = successor != 0 ? successor : follower->id;
             quick++;
@@ -196,11 +221,10 @@ static bool varies_widely(const struct slow_member *follower)
     return follower->quickest_s > 0 && follower->round_trip_s > VARYING_TIMES * follower->quickest_s;
 }
 
-static struct slow_verdict judge_stages(const struct slow_figures *figures)
+static struct slow_verdict judge_stages(const struct slow_figures *figures, const struct followers *followers)
 {
-    const struct followers followers = rank_followers(figures);
     const struct slow_member *leader = slow_member_of(figures, figures->leader);
-    const struct slow_member *held_up = find_held_up(figures, &followers);
+    const struct slow_member *held_up = find_held_up(figures, followers);
     struct slow_verdict verdict = {.stage = SLOW_STAGE_UNKNOWN, .callback = SLOW_CALLBACKS};
     if (leader == NULL || figures->entries < 0) {
         return verdict;
@@ -213,13 +237,13 @@ static struct slow_verdict judge_stages(const struct slow_figures *figures)
     if (held_up != NULL) {
         return blame_callbacks(held_up);
     }
-    if (suffers_loss(figures, leader, &followers)) {
+    if (suffers_loss(figures, leader, followers)) {
         verdict.stage = SLOW_STAGE_LOSS;
         verdict.time_s = figures->commit_s;
         return verdict;
     }
 
-    struct slow_verdict longest = find_longest_stage(figures, &followers);
+    struct slow_verdict longest = find_longest_stage(figures, followers);
     const double latency_s = larger(figures->commit_s, figures->applied_s);
     if (longest.stage != SLOW_STAGE_CALLBACK && figures->entries < 1 && !figures->entries_wait) {
         verdict = longest.stage == SLOW_STAGE_NETWORK ? longest : verdict; /* reads wait for it */
@@ -232,7 +256,7 @@ static struct slow_verdict judge_stages(const struct slow_figures *figures)
     }
     if (longest.stage != SLOW_STAGE_QUICK && longest.time_s >= EXPLAINING_PART * latency_s) {
         const bool is_leaders_disk = longest.stage == SLOW_STAGE_DISK && longest.member == leader->id;
-        longest.successor = is_leaders_disk ? find_successor(leader, &followers) : 0;
+        longest.successor = is_leaders_disk ? find_successor(leader, followers) : 0;
         return longest;
     }
     if (latency_s >= QUICK_S && busy_share(leader) >= NOTICEABLE_SHARE) {
@@ -243,9 +267,67 @@ static struct slow_verdict judge_stages(const struct slow_figures *figures)
     return verdict;
 }
 
+/* Returns whether a starved member's pauses can account for the stage that seems slowest. */
+static bool explains(const struct slow_member *starved, const struct slow_verdict *verdict)
+{
+    if (verdict->stage == SLOW_STAGE_UNKNOWN || verdict->stage == SLOW_STAGE_SNAPSHOT) {
+        return false;
+    }
+    if (verdict->stage == SLOW_STAGE_CALLBACK && verdict->time_s <= 0) { /* it is named for its share */
+        return verdict->member == starved->id && starved->late_share >= BUSY_SHARE * smaller(busy_share(starved), 1);
+    }
+    if (verdict->stage == SLOW_STAGE_IDLE || verdict->stage == SLOW_STAGE_QUICK) {
+        return starved->pause_s > QUICK_S; /* no stage includes a request's wait in the socket */
+    }
+    return starved->late_share >= BUSY_SHARE || verdict->time_s <= PAUSE_TIMES * starved->pause_s;
+}
+
+/* Returns the most starved of the members that delay calls; NULL: none. */
+static const struct slow_member *find_starved(const struct slow_figures *figures, const struct followers *followers)
+{
+    const struct slow_member *worst = NULL;
+    for (const struct slow_member *member = figures->members; member < figures->members + figures->count; member++) {
+        const bool matters = delays_calls(figures, followers, member) || member == last_needed(followers);
+        if (matters && is_starved(member) && (worst == NULL || member->late_share > worst->late_share)) {
+            worst = member;
+        }
+    }
+    return worst;
+}
+
+/* The bytes in flight follow from Little's law. */
+static bool sends_bulk(const struct slow_figures *figures)
+{
+    return figures->entries >= 1 && (figures->bytes >= LARGE_BYTES * figures->entries ||
+                                     figures->bytes * figures->commit_s >= IN_FLIGHT_BYTES * figures->seconds);
+}
+
+/* Replaces a stage that is only a symptom by its cause. */
+static struct slow_verdict find_cause(const struct slow_figures *figures)
+{
+    const struct followers followers = rank_followers(figures);
+    struct slow_verdict verdict = judge_stages(figures, &followers);
+    const struct slow_member *starved = find_starved(figures, &followers);
+    if (starved != NULL && explains(starved, &verdict)) {
+        return (struct slow_verdict){SLOW_STAGE_PROCESSOR, starved->id, SLOW_CALLBACKS, .starved = starved->id};
+    }
+    if (starved != NULL && starved->pause_s >= QUICK_S) {
+        verdict.starved = starved->id;
+    }
+
+    /* A heartbeat is small, so the time that large commands take on a link shows in no round trip. */
+    const bool lacks_cause = verdict.stage == SLOW_STAGE_LOSS || verdict.stage == SLOW_STAGE_UNEXPLAINED;
+    if (lacks_cause && followers.needed > 0 && sends_bulk(figures)) {
+        verdict.stage = SLOW_STAGE_BANDWIDTH;
+        verdict.member = 0;
+        verdict.time_s = figures->commit_s;
+    }
+    return verdict;
+}
+
 struct slow_verdict slow_judge(const struct slow_figures *figures)
 {
-    struct slow_verdict verdict = judge_stages(figures);
+    struct slow_verdict verdict = find_cause(figures);
     const struct slow_member *most_waiting = NULL;
     for (const struct slow_member *member = figures->members; member < figures->members + figures->count; member++) {
         if (member->token_share >= BUSY_SHARE) {

@@ -5,17 +5,20 @@
 
 #define VERDICT_BYTES 512u
 
+#define NOTICEABLE_RATE 1000 /* bytes a second */
+
 struct figure_text {
     char text[32];
 };
 
 const char *slow_stage_name(enum slow_stage stage)
 {
-    static const char *const names[] = {[SLOW_STAGE_UNKNOWN] = "unknown",   [SLOW_STAGE_IDLE] = "idle",
-                                        [SLOW_STAGE_QUICK] = "quick",       [SLOW_STAGE_SNAPSHOT] = "snapshot",
-                                        [SLOW_STAGE_CALLBACK] = "callback", [SLOW_STAGE_LOSS] = "loss",
-                                        [SLOW_STAGE_DISK] = "disk",         [SLOW_STAGE_NETWORK] = "network",
-                                        [SLOW_STAGE_TOKEN] = "write_token", [SLOW_STAGE_UNEXPLAINED] = "unexplained"};
+    static const char *const names[] = {[SLOW_STAGE_UNKNOWN] = "unknown",     [SLOW_STAGE_IDLE] = "idle",
+                                        [SLOW_STAGE_QUICK] = "quick",         [SLOW_STAGE_SNAPSHOT] = "snapshot",
+                                        [SLOW_STAGE_CALLBACK] = "callback",   [SLOW_STAGE_LOSS] = "loss",
+                                        [SLOW_STAGE_DISK] = "disk",           [SLOW_STAGE_NETWORK] = "network",
+                                        [SLOW_STAGE_TOKEN] = "write_token",   [SLOW_STAGE_UNEXPLAINED] = "unexplained",
+                                        [SLOW_STAGE_PROCESSOR] = "processor", [SLOW_STAGE_BANDWIDTH] = "bandwidth"};
     return names[stage];
 }
 
@@ -38,6 +41,33 @@ static struct figure_text format_time(double seconds)
 static struct figure_text format_share(double share)
 {
     return format_figure(share < 0 ? share : 100 * share, 0, "%");
+}
+
+static struct figure_text format_bytes(double bytes)
+{
+    if (bytes >= 1e6) {
+        return format_figure(bytes / 1e6, 1, " MB");
+    }
+    return format_figure(bytes / 1e3, 0, " kB");
+}
+
+static double bytes_per_second(const struct slow_figures *figures)
+{
+    return figures->bytes >= 0 && figures->seconds > 0 ? figures->bytes / figures->seconds : SLOW_UNKNOWN;
+}
+
+static void add_command_rate(struct line *line, const struct slow_figures *figures)
+{
+    const double rate = bytes_per_second(figures);
+    if (rate >= NOTICEABLE_RATE) {
+        line_add(line, "; commands add up to %s a second for each follower", format_bytes(rate).text);
+    }
+}
+
+static void add_starved(struct line *line, const struct slow_figures *figures, dgraft_node_id id)
+{
+    line_add(line, "the processor of node %u, which does not get to run %s of the time", id,
+             format_share(slow_member_of(figures, id)->late_share).text);
 }
 
 static void add_callback(struct line *line, const struct slow_verdict *verdict)
@@ -113,17 +143,28 @@ static void add_stage(struct line *line, const struct slow_figures *figures, con
                  "avoid that",
                  verdict->member);
         break;
+    case SLOW_STAGE_PROCESSOR:
+        add_starved(line, figures, verdict->member);
+        line_add(line, "; check its CPU limit, and the load on its host");
+        break;
     case SLOW_STAGE_CALLBACK:
         add_callback(line, verdict);
         break;
+    case SLOW_STAGE_BANDWIDTH:
+        line_add(line, "the bandwidth from node %u, %s a commit", figures->leader, format_time(verdict->time_s).text);
+        add_command_rate(line, figures);
+        line_add(line, "; if the links can carry more, check them for drops");
+        break;
     case SLOW_STAGE_LOSS:
         add_loss(line, figures, verdict);
+        add_command_rate(line, figures);
         break;
     case SLOW_STAGE_DISK:
         line_add(line, "the disk of node %u, %s a sync", verdict->member, format_time(verdict->time_s).text);
         break;
     case SLOW_STAGE_NETWORK:
         add_network(line, figures, verdict);
+        add_command_rate(line, figures);
         break;
     case SLOW_STAGE_TOKEN:
         break;
@@ -144,6 +185,10 @@ void slow_verdict_text(const struct slow_figures *figures, const struct slow_ver
     if (verdict->successor != 0) {
         add_transfer(&line, figures, verdict->successor);
     }
+    if (verdict->starved != 0 && verdict->stage != SLOW_STAGE_PROCESSOR) {
+        line_add(&line, "; also ");
+        add_starved(&line, figures, verdict->starved);
+    }
     if (verdict->token_waits != 0) {
         line_add(&line, "%swriters on ", verdict->stage == SLOW_STAGE_TOKEN ? "" : "; ");
         line_add_nodes(&line, verdict->token_waits);
@@ -152,7 +197,7 @@ void slow_verdict_text(const struct slow_figures *figures, const struct slow_ver
 
     const bool may_hide_cause = verdict->stage == SLOW_STAGE_IDLE || verdict->stage == SLOW_STAGE_QUICK ||
                                 verdict->stage == SLOW_STAGE_UNEXPLAINED || verdict->stage == SLOW_STAGE_NETWORK ||
-                                verdict->stage == SLOW_STAGE_LOSS;
+                                verdict->stage == SLOW_STAGE_LOSS || verdict->stage == SLOW_STAGE_BANDWIDTH;
     if (may_hide_cause && verdict->unmeasured != 0) {
         line_add(&line, "; figures of ");
         line_add_nodes(&line, verdict->unmeasured);
@@ -176,14 +221,15 @@ void slow_print(const struct slow_figures *figures, FILE *stream)
                       format_time(figures->applied_s).text);
     }
 
-    (void)fputs("\nnode  role          sync   network  apply accept  query   look   save   queue\n", stream);
+    (void)fputs("\nnode  role          sync   network  apply accept  query   look   save   queue   late\n", stream);
     for (const struct slow_member *member = figures->members; member < figures->members + figures->count; member++) {
         (void)fprintf(stream, "%4u  %-8s %9s %9s", member->id, role_of(figures, member),
                       format_time(member->sync_s).text, format_time(member->round_trip_s).text);
         for (enum slow_callback callback = 0; callback < SLOW_DISPATCH; callback++) {
             (void)fprintf(stream, " %6s", format_share(member->shares[callback]).text);
         }
-        (void)fprintf(stream, " %7s\n", format_figure(member->queue, 0, "").text);
+        (void)fprintf(stream, " %7s %6s\n", format_figure(member->queue, 0, "").text,
+                      format_share(member->late_share).text);
     }
 
     char text[VERDICT_BYTES];
@@ -213,9 +259,10 @@ static json_t *member_json(const struct slow_figures *figures, const struct slow
     for (enum slow_callback callback = 0; callback < SLOW_CALLBACKS; callback++) {
         (void)json_object_set_new(shares, slow_callback_name(callback), real_json(member->shares[callback], 1));
     }
-    return json_pack("{so ss so so so so so}", "node", id_json(member->id), "role", role_of(figures, member), "sync_ms",
-                     real_json(member->sync_s, 1000), "network_ms", real_json(member->round_trip_s, 1000), "callbacks",
-                     shares, "token_wait", real_json(member->token_share, 1), "queue", count_json(member->queue));
+    return json_pack("{so ss so so so so so so}", "node", id_json(member->id), "role", role_of(figures, member),
+                     "sync_ms", real_json(member->sync_s, 1000), "network_ms", real_json(member->round_trip_s, 1000),
+                     "callbacks", shares, "token_wait", real_json(member->token_share, 1), "queue",
+                     count_json(member->queue), "late", real_json(member->late_share, 1));
 }
 
 json_t *slow_json(const struct slow_figures *figures)
@@ -228,9 +275,10 @@ json_t *slow_json(const struct slow_figures *figures)
     for (unsigned i = 0; i < figures->count; i++) {
         (void)json_array_append_new(members, member_json(figures, &figures->members[i]));
     }
-    return json_pack(
-        "{ss so ss? ss so so so so so}", "stage", slow_stage_name(verdict.stage), "member", id_json(verdict.member),
-        "callback", verdict.callback != SLOW_CALLBACKS ? slow_callback_name(verdict.callback) : NULL, "text", text,
-        "seconds", real_json(figures->seconds, 1), "entries", count_json(figures->entries), "commit_ms",
-        real_json(figures->commit_s, 1000), "applied_ms", real_json(figures->applied_s, 1000), "members", members);
+    return json_pack("{ss so ss? ss so so so so so so}", "stage", slow_stage_name(verdict.stage), "member",
+                     id_json(verdict.member), "callback",
+                     verdict.callback != SLOW_CALLBACKS ? slow_callback_name(verdict.callback) : NULL, "text", text,
+                     "seconds", real_json(figures->seconds, 1), "entries", count_json(figures->entries), "commit_ms",
+                     real_json(figures->commit_s, 1000), "applied_ms", real_json(figures->applied_s, 1000), "members",
+                     members, "bytes_per_second", real_json(bytes_per_second(figures), 1));
 }

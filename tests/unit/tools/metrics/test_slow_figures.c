@@ -117,3 +117,23 @@ Test(slow_figures, show_a_call_that_waits_for_a_callback_through_the_whole_inter
     view.rows[0].durable = 9;
     cr_assert(take()->is_stuck);
 }
+
+Test(slow_figures, take_the_pause_from_the_bucket_with_the_most_lateness)
+{
+    static const char *const bounds[] = {"0.001", "0.0025", "0.005", "0.01", "0.025",
+                                         "0.05",  "0.1",    "0.25",  "0.5",  "+Inf"};
+    static const double counts[] = {900, 950, 950, 950, 950, 950, 970, 971, 971, 971};
+    for (size_t i = 0; i < sizeof counts / sizeof *counts; i++) {
+        char rest[48];
+        (void)snprintf(rest, sizeof rest, "_bucket{node=\"1\",le=\"%s\"}", bounds[i]);
+        add("timer_lateness_seconds", rest, 7, 7 + counts[i]);
+    }
+    add("timer_lateness_seconds", "_sum{node=\"1\"}", 1, 3);
+    add("applied_bytes_total", "{node=\"1\"}", 1000, 5000);
+
+    const struct slow_member *members = take();
+    cr_assert_float_eq(members[0].late_share, 0.5, 1e-9);
+    cr_assert_float_eq(members[0].pause_s, 0.1, 1e-9);
+    cr_assert_float_eq(members[1].late_share, SLOW_UNKNOWN, 1e-9);
+    cr_assert_float_eq(figures.bytes, 4000, 1e-9);
+}

@@ -217,3 +217,82 @@ Test(slowest, is_the_write_token_unless_something_else_holds_the_writer_up)
     expect(SLOW_STAGE_DISK, 1);
     cr_assert_not_null(strstr(text, "token"), "%s", text);
 }
+
+static void starve(struct slow_member *member, double share, double pause_s)
+{
+    member->late_share = share;
+    member->pause_s = pause_s;
+}
+
+Test(slowest, is_the_processor_whatever_stage_the_pauses_fall_into)
+{
+    starve(&node[0], 0.4, 0.05);
+    expect(SLOW_STAGE_PROCESSOR, 1); /* they fall between the commands */
+    cr_assert_not_null(strstr(text, "40%"), "%s", text);
+
+    set_latency(0.06, 0.06);
+    expect(SLOW_STAGE_PROCESSOR, 1); /* not loss */
+    node[1].round_trip_s = node[2].round_trip_s = 0.04;
+    expect(SLOW_STAGE_PROCESSOR, 1);
+    node[0].sync_s = 0.05;
+    expect(SLOW_STAGE_PROCESSOR, 1);
+    node[0].shares[SLOW_APPLY] = 0.6;
+    expect(SLOW_STAGE_PROCESSOR, 1);
+    cr_assert(strstr(text, "disk") == NULL && strstr(text, "network") == NULL, "%s", text);
+}
+
+Test(slowest, is_not_the_processor_if_a_stage_is_far_longer_than_the_pauses)
+{
+    starve(&node[0], 0.25, 0.005);
+    expect(SLOW_STAGE_QUICK, 0);
+
+    starve(&node[0], 0.25, 0.01);
+    node[0].sync_s = 0.2;
+    set_latency(0.006, 0.3);
+    cr_assert_eq(expect(SLOW_STAGE_DISK, 1).starved, 1);
+    cr_assert_not_null(strstr(text, "processor of node 1"), "%s", text);
+    node[0].shares[SLOW_APPLY] = 0.9;
+    expect(SLOW_STAGE_CALLBACK, 1);
+}
+
+Test(slowest, is_a_followers_processor_only_if_calls_need_that_follower)
+{
+    starve(&node[2], 0.9, 0.1);
+    node[2].round_trip_s = 0.05;
+    expect(SLOW_STAGE_QUICK, 0);
+
+    node[1].round_trip_s = 0.2;
+    set_latency(0.06, 0.06);
+    expect(SLOW_STAGE_PROCESSOR, 3);
+
+    node[2].round_trip_s = SLOW_NONE; /* it has answered no heartbeat in time */
+    starve(&node[1], 0.6, 0.1);
+    expect(SLOW_STAGE_PROCESSOR, 3);
+}
+
+Test(slowest, is_a_save_that_has_not_returned)
+{
+    node[0].is_stuck = true;
+    node[0].shares[SLOW_SAVE] = 0.4; /* it began two seconds ago */
+    cr_assert_eq(expect(SLOW_STAGE_CALLBACK, 1).callback, SLOW_SAVE);
+}
+
+Test(slowest, is_bandwidth_and_not_loss_if_many_bytes_are_in_flight)
+{
+    set_latency(0.8, 0.8);
+    figures.bytes = 100 * 200;
+    expect(SLOW_STAGE_LOSS, 0);
+
+    figures.bytes = 100 * 60000;
+    expect(SLOW_STAGE_BANDWIDTH, 0);
+    cr_assert(strstr(text, "1.2 MB a second") != NULL && strstr(text, "loss") == NULL, "%s", text);
+    figures.entries = 6000;
+    expect(SLOW_STAGE_BANDWIDTH, 0);
+
+    node[1].round_trip_s = node[2].round_trip_s = 0.4;
+    expect(SLOW_STAGE_NETWORK, 2);
+    cr_assert_not_null(strstr(text, "1.2 MB a second"), "%s", text);
+
+    figures.count = 1;
+    expect(SLOW_STAGE_UNEXPLAINED, 0);
+}
