@@ -97,7 +97,8 @@ const struct argp command_snapshot_argp = {
     parse,
     "",
     "Makes each server in --servers write a snapshot of its state, and drop the log before it."
-    "\vThe command does not wait for the snapshots; `raftctl status` shows the result. A leader first completes a "
+    "\vMembers that are not listed write none. The command does not wait for the snapshots; `raftctl status` shows the "
+    "result. A leader first completes a "
     "snapshot that it is sending, for up to ten minutes. Exit code: 0 begun or not needed, 1 a server did not answer "
     "or refused, 2 misuse.\n\n"
     "Examples:\n"
