@@ -158,6 +158,10 @@ static bool read_files(struct restoring *restoring, const struct dgraft_state_ma
         if (why->code == DGRAFT_STATUS_UNSUPPORTED) {
             return false;
         }
+        if (!source->accept_loss && (source->last_index != 0 || source->last_time_ns != 0 || source->backup != NULL)) {
+            dgraft_restore_advise_point(state, why);
+            return false;
+        }
         if (!source->accept_loss) {
             dgraft_why_remedy(why, "; ",
                               dgraft_join_words("restore a backup, or set ", dgraft_words()->accept_loss, ""));
@@ -167,6 +171,11 @@ static bool read_files(struct restoring *restoring, const struct dgraft_state_ma
         if (machine != NULL) {
             dgraft_replica_log(&restoring->replica, "a loss is accepted: %s", why->text);
         }
+    }
+
+    struct dgraft_why warning;
+    if (machine != NULL && dgraft_restore_is_before_beginning(fs, &files, state, &warning)) {
+        dgraft_replica_log(&restoring->replica, "%s", warning.text);
     }
 
     restoring->what.origin = dgraft_restore_origin(&state->summary, &state->applied);

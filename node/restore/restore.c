@@ -190,8 +190,9 @@ static enum dgraft_status prepare_directory(struct restore_place *place, struct 
 
     move_files_back(place);
     if (!place->is_new && fs->ops->list(fs, directory, refuse_name, NULL) != 0) {
-        return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%.300s is not an empty directory; name another one",
-                              directory);
+        return dgraft_why_set(
+            why, DGRAFT_STATUS_CONFIG,
+            "%.300s is not an empty directory; name another one, or stop its member and move it aside", directory);
     }
     return remove_leftovers(place, why);
 }

@@ -48,6 +48,15 @@ struct restore_log {
 /* Returns the fingerprint of a state that was loaded from `path`; 0: unknown. */
 uint64_t dgraft_restore_fingerprint(struct dgraft_fs *fs, const char *path, const struct dgraft_stored_state *state);
 
+/* Adds the remedy to `why`, in which dgraft_restore_is_complete_to has said what may be missing from a state that was
+ * loaded with a limit or a backup. */
+void dgraft_restore_advise_point(const struct dgraft_stored_state *state, struct dgraft_why *why);
+
+/* Returns whether the wanted time is after the state that the source was restored with, and before its cluster's first
+ * entry. The earlier cluster may have had another state then; `why` gets that warning. */
+bool dgraft_restore_is_before_beginning(struct dgraft_fs *fs, const struct dgraft_stored_source *source,
+                                        const struct dgraft_stored_state *state, struct dgraft_why *why);
+
 /* Returns where the snapshot is if no entries follow it. */
 struct dgraft_log_point dgraft_restore_beginning(const struct dgraft_restore *what);
 

@@ -198,10 +198,9 @@ bool dgraft_restore_is_complete_to(struct dgraft_fs *fs, const struct dgraft_sto
         return refuse_suspect(&state->suspect, why);
     }
     if (state->applied.index > state->summary.last.index && state->applied.index > state->summary.snapshot.index) {
-        (void)dgraft_why_set(
-            why, DGRAFT_STATUS_DAMAGED,
-            "%.160s ends before the backup, and nothing shows that both are of one cluster: use only one of them",
-            source->path);
+        (void)dgraft_why_set(why, DGRAFT_STATUS_DAMAGED,
+                             "%.160s ends before the backup, and nothing shows that both are of one cluster",
+                             source->path);
         return false;
     }
     if (state->at_limit && state->committed) {

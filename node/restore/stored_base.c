@@ -104,15 +104,6 @@ static enum dgraft_status load_snapshot(struct stored *stored, struct start_snap
                           dgraft_remedy(", or the state machine has failed", ", or `load` has failed", ""));
 }
 
-enum dgraft_status dgraft_stored_refuse_early(const char *path, dgraft_index index, uint64_t time_ns,
-                                              struct dgraft_why *why)
-{
-    char text[ENTRY_TEXT_BYTES];
-    return dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND,
-                          "%.200s reaches back only to %s; an earlier state needs an older backup", path,
-                          dgraft_stored_entry_text(index, time_ns, text));
-}
-
 /* Returns false if the log contradicts the backup. Clusters that one script has set up have the same number, but their
  * entries have different times. Only a log that has the backup's last entry is known to lead to it: a shorter one may be
  * that of a deposed leader. */
@@ -129,14 +120,6 @@ static bool match_backup(struct stored *stored, struct dgraft_walk *walk)
            (step.record.entry.term >= last.term && step.record.log_time_ns >= time_ns);
 }
 
-static enum dgraft_status refuse_backup(const struct dgraft_stored_source *source, struct dgraft_why *why)
-{
-    return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
-                          "the log of %.160s does not continue %.160s: it is of another cluster, or a later leader "
-                          "replaced its entries; use another member's directory",
-                          source->path, source->backup);
-}
-
 /* Opens the backup, and checks that it belongs to the history of the log. */
 static enum dgraft_status open_backup(struct stored *stored, struct dgraft_walk *walk, struct dgraft_why *why)
 {
@@ -148,7 +131,13 @@ static enum dgraft_status open_backup(struct stored *stored, struct dgraft_walk 
     if (status != DGRAFT_OK) {
         return status;
     }
-    if (summary.snapshot.index == 0 || summary.segments != 0) {
+    if (summary.segments != 0) {
+        return dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
+                              "%.300s is a log, not a backup, and two logs cannot be joined; use it by itself, or give "
+                              "a file from `raftctl backup` in its place",
+                              source->backup);
+    }
+    if (summary.snapshot.index == 0) {
         return dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
                               "%.300s is not an intact backup file; `raftctl inspect` says what it is", source->backup);
     }
@@ -159,11 +148,13 @@ static enum dgraft_status open_backup(struct stored *stored, struct dgraft_walk 
     (void)snprintf(backup->path, sizeof backup->path, "%s", source->backup);
     (void)dgraft_stored_is_suspect(stored->fs, source->backup, &summary, &backup->suspect);
     status = load_snapshot(stored, backup, NULL, why);
-    if (status == DGRAFT_OK &&
-        (summary.identity.cluster != stored->state->summary.identity.cluster || !match_backup(stored, walk))) {
-        return refuse_backup(source, why);
+    if (status != DGRAFT_OK) {
+        return status;
     }
-    return status;
+    if (summary.identity.cluster != stored->state->summary.identity.cluster) {
+        return dgraft_stored_refuse_cluster(stored, summary.identity.cluster, why);
+    }
+    return match_backup(stored, walk) ? DGRAFT_OK : dgraft_stored_refuse_history(stored, why);
 }
 
 /* Compares the state that was just loaded with its saved digest. */
@@ -291,7 +282,7 @@ static enum dgraft_status open_span(struct stored *stored, struct dgraft_walk *w
     if (!read_entry(stored->span, before + 1, &step)) {
         return dgraft_stored_refuse_point(stored, why);
     }
-    return before == 0 || match_backup(stored, stored->span) ? DGRAFT_OK : refuse_backup(stored->source, why);
+    return before == 0 || match_backup(stored, stored->span) ? DGRAFT_OK : dgraft_stored_refuse_history(stored, why);
 }
 
 enum dgraft_status dgraft_stored_load_base(struct stored *stored, struct dgraft_walk *walk, struct dgraft_why *why)
@@ -327,8 +318,9 @@ enum dgraft_status dgraft_stored_load_base(struct stored *stored, struct dgraft_
     }
     if (base == backup && stored->proven == 0 && backup_index < own_index && has_other_disks(stored)) {
         return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
-                              "%.160s and %.160s have no entry and no member in common; use a later backup",
-                              source->path, source->backup);
+                              "%.160s may be a backup of another cluster than %.160s: they have no entry and no member "
+                              "in common; use a later backup, or this one by itself",
+                              source->backup, source->path);
     }
     if (base != NULL) {
         if (base == backup) {
@@ -343,5 +335,5 @@ enum dgraft_status dgraft_stored_load_base(struct stored *stored, struct dgraft_
     if (own_index == 0 || (stored->gone == 0 && has_log)) {
         return check_empty_initial_state(stored, why);
     }
-    return dgraft_stored_refuse_early(source->path, own_index, own->log_time_ns, why);
+    return dgraft_stored_refuse_early(stored, why);
 }

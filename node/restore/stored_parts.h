@@ -1,4 +1,4 @@
-/* What stored_state.c, stored_base.c and verdict.c share. */
+/* What stored_state.c, stored_base.c, stored_refusal.c and verdict.c share. */
 #ifndef DGRAFT_NODE_STORED_PARTS_H
 #define DGRAFT_NODE_STORED_PARTS_H
 
@@ -61,12 +61,23 @@ static inline bool read_entry(struct dgraft_walk *walk, dgraft_index index, stru
 
 /* Writes an entry's index and time for a message. Returns text. */
 const char *dgraft_stored_entry_text(dgraft_index index, uint64_t time_ns, char text[ENTRY_TEXT_BYTES]);
-enum dgraft_status dgraft_stored_refuse_early(const char *path, dgraft_index index, uint64_t time_ns,
-                                              struct dgraft_why *why);
 void dgraft_stored_close_base(struct stored *stored, struct start_snapshot *base);
 
-/* stored_refusal.c: says which points a directory can restore, because the wanted one is not among them. */
+/* stored_refusal.c: each of these writes a cause and its remedy, and returns the error. */
+
+/* The wanted time is before `first`, which is the cluster's first entry that has a time. */
+enum dgraft_status dgraft_stored_refuse_unborn(const struct stored *stored, const struct dgraft_record *first,
+                                               struct dgraft_why *why);
+/* The wanted point is before the source's snapshot, and there is no log before that. */
+enum dgraft_status dgraft_stored_refuse_early(const struct stored *stored, struct dgraft_why *why);
+/* The wanted index is after the source's end. */
+enum dgraft_status dgraft_stored_refuse_late(const struct stored *stored, struct dgraft_why *why);
+/* The directory's log does not lead from any snapshot or backup to the wanted point. */
 enum dgraft_status dgraft_stored_refuse_point(const struct stored *stored, struct dgraft_why *why);
+/* The backup has the number `cluster`, and the source another one. */
+enum dgraft_status dgraft_stored_refuse_cluster(const struct stored *stored, uint64_t cluster, struct dgraft_why *why);
+/* The backup has the cluster's number, but the log contradicts it. */
+enum dgraft_status dgraft_stored_refuse_history(const struct stored *stored, struct dgraft_why *why);
 
 /* Loads the newest snapshot within the limits, or nothing if the log can be applied from entry 1. If that takes kept
  * segments, it only sets `needed`, and fails: the files must be opened again. */

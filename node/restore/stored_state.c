@@ -143,9 +143,8 @@ static enum dgraft_status apply_log(struct stored *stored, struct dgraft_walk *w
             *decisive = step.first; /* an entry that replaces it may have an earlier time */
             state->at_limit = true;
             /* The first entry of a cluster has no time, nor has the state that it was restored with. */
-            return stored->sessions.log_time_ns != 0
-                       ? DGRAFT_OK
-                       : dgraft_stored_refuse_early(source->path, step.first, step.record.log_time_ns, why);
+            return stored->sessions.log_time_ns != 0 ? DGRAFT_OK
+                                                     : dgraft_stored_refuse_unborn(stored, &step.record, why);
         }
         if (!apply_entry(stored, &step.record)) {
             return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "there is no memory to apply entry %llu",
@@ -189,11 +188,7 @@ static enum dgraft_status check_end(const struct stored *stored, struct dgraft_w
                               "%.200s can be read only up to %s; `raftctl inspect` says more", source->path, text);
     }
 
-    return source->last_index == 0
-               ? DGRAFT_OK
-               : dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND, "%.200s ends at %s, before entry %llu%s", source->path,
-                                text, (unsigned long long)source->last_index,
-                                state->summary.segments != 0 ? "; the other members' directories may go further" : "");
+    return source->last_index == 0 ? DGRAFT_OK : dgraft_stored_refuse_late(stored, why);
 }
 
 /* Opens the directory, with the files that will be read. A running node may remove some of them before they are open:

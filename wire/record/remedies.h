@@ -24,6 +24,8 @@ struct dgraft_words {
     const char *add_member;
     const char *accept_loss;
     const char *accept_suspect;
+    const char *backup; /* the older backup with which a restore begins */
+    const char *limit;  /* the point at which it ends */
     const char *timeout;
     const char *key;
     const char *directory;

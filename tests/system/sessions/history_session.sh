@@ -52,7 +52,7 @@ expect 1 "$raftctl" inspect old/n1
 says out 'its history has a gap'
 cp -a old/n1 short && rm short/kept/log-000000000000000[12]
 restore 1 none 1 --from short --to "$second"
-says err 'has the log from entry [0-9]\{4\} .* give a backup'
+says err 'has the log from entry [0-9]\{4\} .* give --backup a backup'
 restore 2 none 1 --from night.backup --backup later.backup
 says err 'ends before the backup'
 TZ=EST5 restore 1 none 1 --from old/n1 --backup night.backup --to "${second%Z}"

@@ -1,5 +1,6 @@
 #!/bin/bash
 # Undoing a mistake: the keys at an earlier entry are exported, imported and restored, and backups are compared.
+# Then come the restores that cannot succeed.
 #
 #   undo_session.sh RAFTCTL RAFTD
 set -u
@@ -77,3 +78,93 @@ expect 1 "$raftctl" list --files n1 --backup nightly
 restore 0 twin 1 --to "$index"
 expect 1 "$raftctl" verify new2/snapshot-* twin
 says out 'keys differ'
+
+# Points that the files lack, and files of two clusters. Each refusal names the cause, and its remedy is followed.
+mv n1 second
+raftd_options+=' --keep-log 24h'
+alone=(--node 1 --cluster demo --members "1=$(at 1)")
+declare -A indexes times
+
+# write VALUE: stores a price, and notes its index and a time at which it holds.
+write() {
+    expect 0 "$raftctl" put price "$1"
+    indexes[$1]=$(grep -o 'entry [0-9]*' out | cut -d ' ' -f 2)
+    times[$1]=$(date -u +%FT%T.%NZ)
+}
+
+# refused CODE WORDS SOURCE OPTION...
+refused() {
+    expect "$1" "$raftctl" restore none "${alone[@]}" --from "${@:3}"
+    says err "$2"
+}
+
+# gives VALUE SOURCE OPTION...
+gives() {
+    rm -rf trial
+    expect 0 "$raftctl" restore trial "${alone[@]}" --from "${@:2}"
+    mv err warnings
+    expect 0 "$raftctl" list --json --files trial
+    says out "\"$1\""
+}
+
+has_snapshot_after() {
+    [ "$("$raftctl" inspect n1 --json | jq 'select(.type == "summary").snapshot')" -ge "$1" ]
+}
+
+unborn=$(date -u +%FT%T.%NZ)
+expect 0 "$raftctl" format n1 "${alone[@]}"
+start 1
+write a
+expect 0 "$raftctl" backup a.backup
+write b && write c
+expect 0 "$raftctl" backup c.backup
+write d
+stop 1
+
+refused 1 'before the cluster of n1 began.*; choose a later time' n1 --to "$unborn"
+refused 1 'holds one state and no log; use the directory' c.backup --backup a.backup --to "${indexes[b]}"
+gives b n1 --to "${indexes[b]}"
+refused 1 'has no log; use the directory .* this backup as --backup' a.backup --to "${indexes[b]}"
+refused 2 'are missing; use the directory .* this backup as --backup.* --accept-loss' a.backup --to "${times[b]}"
+gives b n1 --backup a.backup --to "${times[b]}"
+gives a a.backup --to "${times[b]}" --accept-loss
+refused 2 'ends before the backup.*; use that backup by itself' a.backup --backup c.backup
+refused 1 'n1 is a log, not a backup' a.backup --backup n1
+expect 2 "$raftctl" restore n1 "${alone[@]}" --from a.backup
+says err 'move it aside'
+
+mv n1 old
+expect 0 "$raftctl" restore n1 "${alone[@]}" --from old --to "${indexes[b]}"
+between=$(date -u +%FT%T.%NZ)
+gives b n1 --to "$between"
+says warnings 'the state that it was restored with'
+gives d old --to "$between"
+refused 1 'belongs to an earlier cluster' n1 --to "${times[a]}"
+
+start 1
+write e
+expect 0 "$raftctl" backup e.backup
+write f && write g
+expect 0 "$raftctl" backup g.backup
+expect 0 "$raftctl" snapshot
+await has_snapshot_after "${indexes[g]}"
+stop 1
+
+for point in "${indexes[c]}" "${times[c]}"; do
+    refused 1 'belongs to an earlier cluster.*; use a directory of the earlier cluster' n1 --to "$point"
+    refused 1 'a.backup is a backup of an earlier cluster.*; that point is older' n1 --backup a.backup --to "$point"
+    gives c old --backup a.backup --to "$point"
+done
+for point in "${indexes[f]}" "${times[f]}"; do
+    refused 1 'a.backup is a backup of an earlier cluster.*since that restore' n1 --backup a.backup --to "$point"
+    refused 1 'is too new; give --backup a backup' n1 --backup g.backup --to "$point"
+    refused 1 'no state to apply it to; give --backup a backup' n1 --to "$point"
+    gives g n1 --to "$(grep -o '[0-9]*$' err)"
+    gives f n1 --backup e.backup --to "$point"
+    [ ! -s warnings ] || die "a restore to $point warns: $(cat warnings)"
+done
+refused 1 'e.backup is a backup of cluster .*, or leave out --backup' old --backup e.backup --to "${indexes[f]}"
+refused 1 'a cluster that was restored from this one' old --to "${indexes[f]}"
+
+expect 0 "$raftctl" help snapshot
+tr -s ' \n' ' ' <out | grep -q 'acts only on those that are listed' || die 'the help promises snapshots on all members'

@@ -92,6 +92,27 @@ class Tool(Case):
             self.assertRegex(said, rf"first dropped  entry {int(index) + 1}, \S+Z \(local time .* \+0300\)")
         self.assertEqual(values_in("new0"), ["ok", "1"])
 
+    def test_files_of_an_earlier_cluster_are_named(self):
+        member = self.alone()
+        member.sql("INSERT INTO t VALUES (1)")
+        moment = f"@{time.time():.6f}"
+        member.sql("INSERT INTO t VALUES (2)")
+        member.end()
+        run(TOOL, "restore", "m1", "new")
+        self.assertIn("state that it was restored with", run(TOOL, "export", "new", "same", "--to", "0.001s"))
+        shutil.copy(next(Path("new.dgraft/raft").glob("snapshot-*")), "backup")
+        for command in "export", "restore":
+            self.assertIn("belongs to an earlier cluster", run(TOOL, command, "new", "none", "--to", moment, code=1))
+            self.assertIn("or leave out --backup", run(TOOL, command, "m1", "none", "--backup", "backup", code=1))
+            self.assertIn("this backup as --backup", run(TOOL, command, "backup", "none", "--to", "0.001s", code=1))
+        run(TOOL, "export", "m1", "plain", "--to", moment)
+        self.assertEqual(values_in("plain"), ["ok", "1"])
+
+        self.assertIn("move that file and its directory", run(TOOL, "restore", "m1", "new", code=1))
+        for name in "new", "new.dgraft":
+            Path(name).rename(f"aside-{name}")
+        run(TOOL, "restore", "m1", "new")
+
     def test_a_suspect_state_needs_its_own_override(self):
         run("sqlite3", "plain", "CREATE TABLE t AS SELECT 1 x")
         run(TOOL, "import", "plain", "m1")

@@ -1,10 +1,12 @@
 #include "point_options.h"
 
+#include <cli_escape.h>
 #include <cli_rfc3339.h>
 #include <cli_value.h>
 #include <cli_when.h>
 #include <input_files.h>
 #include <inttypes.h>
+#include <restore_finish.h>
 #include <stdio.h>
 
 enum { OPTION_TO = 512, OPTION_BACKUP };
@@ -63,6 +65,15 @@ void point_warn_of_findings(const struct dgraft_stored_source *source, enum find
     finding_warn(source->path, form);
     if (source->backup != NULL) {
         finding_warn(source->backup, form);
+    }
+}
+
+void point_warn_of_restore(const struct dgraft_stored_source *source, const struct dgraft_stored_state *state)
+{
+    struct dgraft_why why;
+    char escaped[2 * DGRAFT_WHY_BYTES];
+    if (dgraft_restore_is_before_beginning(input_fs(), source, state, &why)) {
+        (void)fprintf(stderr, "warning: %s\n", cli_escape_text(why.text, escaped, sizeof escaped));
     }
 }
 

@@ -24,6 +24,9 @@ bool point_open(const char *program, struct dgraft_stored_source *source);
 /* Prints the findings about the files that a state is to be loaded from. */
 void point_warn_of_findings(const struct dgraft_stored_source *source, enum finding_form form);
 
+/* Prints a warning if the wanted time is before the first entry of a restored cluster. */
+void point_warn_of_restore(const struct dgraft_stored_source *source, const struct dgraft_stored_state *state);
+
 /* Writes "entry 5 (TIME)", without the time if it is 0. Returns text. */
 const char *point_text(dgraft_index index, uint64_t time_ns, char text[POINT_TEXT_BYTES]);
 

@@ -196,8 +196,9 @@ void format_from_print_point(const struct format_from *what, const struct dgraft
     if (what->continues) {
         (void)printf("  new entries    from index %" PRIu64 " on\n", state->end.position.index + what->skip + 1);
     }
+    (void)fflush(stdout);
+    point_warn_of_restore(&what->source, state);
     if (what->continues && state->summary.running) {
-        (void)fflush(stdout);
         (void)fputs("warning: the old node is still running. If its log grows, both clusters use the same indexes, and "
                     "members that are restored later refuse this one; stop it first\n",
                     stderr);
@@ -221,8 +222,8 @@ static void print_saved(const struct format_from *what, const struct format_from
     }
 }
 
-enum dgraft_status format_from_judge_doubts(const struct format_from *what, const struct dgraft_why *doubts,
-                                            struct dgraft_why *why)
+enum dgraft_status format_from_judge_doubts(const struct format_from *what, const struct dgraft_stored_state *state,
+                                            const struct dgraft_why *doubts, struct dgraft_why *why)
 {
     if (doubts->code == DGRAFT_STATUS_UNSUPPORTED) {
         *why = *doubts;
@@ -232,11 +233,15 @@ enum dgraft_status format_from_judge_doubts(const struct format_from *what, cons
         return DGRAFT_OK;
     }
 
-    return dgraft_why_set(
-        why, DGRAFT_STATUS_CONFIG, "%.360s. %s. If nothing has more than this, add --accept-loss", doubts->text,
-        what->source.last_index != 0 || what->source.last_time_ns != 0 || what->source.backup != NULL
-            ? "Give --from a directory whose log goes further, and --backup an older backup"
-            : "While a majority of the voters lives, use `raftctl backup` or `raftctl member` instead");
+    if (point_given(&what->source)) {
+        (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG, "%.360s", doubts->text);
+        dgraft_restore_advise_point(state, why);
+        return DGRAFT_STATUS_CONFIG;
+    }
+    return dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
+                          "%.360s. While a majority of the voters lives, use `raftctl backup` or `raftctl member` "
+                          "instead. If nothing has more than this, add --accept-loss",
+                          doubts->text);
 }
 
 enum dgraft_status format_from(const struct format_from *what, struct dgraft_why *why)
@@ -246,7 +251,7 @@ enum dgraft_status format_from(const struct format_from *what, struct dgraft_why
     uint64_t origin = 0;
     enum dgraft_status status = read_source(what, &kv, &origin, &result, why);
     if (status == DGRAFT_OK && !result.complete) {
-        status = format_from_judge_doubts(what, &result.doubts, why);
+        status = format_from_judge_doubts(what, &result.state, &result.doubts, why);
     }
     if (status == DGRAFT_OK) {
         status = make(what, kv, origin, &result, why);

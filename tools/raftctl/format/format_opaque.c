@@ -33,7 +33,7 @@ static enum dgraft_status fill_spool(const struct format_from *what, const struc
     if (status == DGRAFT_OK) {
         status = dgraft_stored_state_observe(input_fs(), &what->source, machine, &spool->observer, state, why);
     }
-    if (status == DGRAFT_STATUS_DAMAGED) {
+    if (status == DGRAFT_STATUS_DAMAGED && why->remedy == NULL) {
         const struct dgraft_why found = *why;
         return dgraft_why_set(why, status,
                               "%.300s. Only undamaged data of another program can be copied: use a backup, another "
@@ -134,7 +134,7 @@ enum dgraft_status format_opaque(const struct format_from *what, struct dgraft_w
     const bool complete =
         status == DGRAFT_OK && dgraft_restore_is_complete_to(input_fs(), &what->source, &state, &doubts);
     if (status == DGRAFT_OK && !complete) {
-        status = format_from_judge_doubts(what, &doubts, why);
+        status = format_from_judge_doubts(what, &state, &doubts, why);
     }
     if (status == DGRAFT_OK) {
         status = make_directory(what, machine, &state, why);

@@ -200,6 +200,8 @@ static bool tell_limits(const char *program, const struct kv *kv, const struct d
         return false;
     }
 
+    point_warn_of_restore(files, state);
+
     /* `stats.applied` is the last command. Other uncommitted entries do not change the list. */
     if (!state->committed && stats.applied > known) {
         (void)fprintf(stderr,

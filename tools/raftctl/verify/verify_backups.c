@@ -146,6 +146,9 @@ static void compare_with_other(struct comparison *comparison)
     if (comparison->keys != NULL && keys == NULL) {
         report_not_compared(comparison, "out of memory");
     } else if (load_state(comparison, comparison->other->path, keys, &state, &why) != DGRAFT_OK) {
+        if (why.remedy != NULL) {
+            why.text[why.cause_bytes] = '\0'; /* that remedy is for a restore */
+        }
         report_not_compared(comparison, why.text);
     } else if (compare_entry(comparison, state.applied.term, state.log_time_ns)) {
         compare_keys(comparison, keys);

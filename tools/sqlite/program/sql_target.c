@@ -80,7 +80,14 @@ static void remove_unfinished(const struct sql_target *target)
 static bool check_free(const struct sql_target *target, struct sql_why *why)
 {
     struct stat found;
-    if (target->original == NULL && lstat(target->path, &found) == 0) {
+    const bool exists = target->original == NULL && lstat(target->path, &found) == 0;
+    if (exists && sql_sibling_has_data(target->path)) {
+        return SQL_FAIL(why, false,
+                        "%s exists, and is a member: choose another name, or stop the member, and move that file and "
+                        "its directory (*" SQL_DIRECTORY_SUFFIX ") away",
+                        target->path);
+    }
+    if (exists) {
         return SQL_FAIL(
             why, false,
             "%s exists: choose another name. To convert a plain database in place, give `import` only its path",

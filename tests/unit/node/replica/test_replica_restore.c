@@ -23,6 +23,22 @@ Test(replica_restore, checks_the_files_before_it_touches_the_state)
     expect_restored((struct dgraft_replica_source){.path = "old", .accept_loss = true}, 3);
 }
 
+Test(replica_restore, says_that_a_point_belongs_to_an_earlier_cluster)
+{
+    run_member("rr");
+    const dgraft_index point = read_directory("old").applied.index;
+    make_old("r");
+    expect_restored(from_old, 3);
+    db = (struct database){.batch = 0};
+    options.directory = "newer";
+
+    struct dgraft_replica_source source = {.path = "new", .last_index = point, .continue_log = true};
+    expect_untouched(source, "belongs to an earlier cluster");
+    expect_untouched(source, "without `last_index` or `last_time_ns`");
+    source.path = "old";
+    expect_restored(source, 2);
+}
+
 Test(replica_restore, checks_the_directory_before_it_touches_the_state)
 {
     make_old("rr");

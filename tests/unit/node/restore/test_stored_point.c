@@ -220,7 +220,8 @@ Test(stored_point, may_be_in_the_log_after_an_older_backup)
     cr_assert(is_complete());
     expect_state(3, 0, "a"); /* from before the gap */
     source.backup = NULL;
-    expect_refusal(6, 0, DGRAFT_STATUS_NOT_FOUND, "to entry 3, and from entry 5 on; give a backup");
+    expect_refusal(6, 0, DGRAFT_STATUS_NOT_FOUND, "to entry 6, but no state to apply it to; give `backup` a backup");
+    expect_refusal(6, 0, DGRAFT_STATUS_NOT_FOUND, "has the log from entry 5 (1970-01-01T00:00:05.000000Z)");
     expect_refusal(0, AT(6), DGRAFT_STATUS_NOT_FOUND, "other members");
     source.path = backup;
     expect_state(0, AT(6), "ab");
@@ -250,8 +251,24 @@ Test(stored_point, is_not_in_a_gap_after_the_backup)
     snapshot((struct dgraft_position){6, 1}, "abcd", AT(6));
     restart_after(6);
     expect_state(3, 0, "a");
-    expect_refusal(5, 0, DGRAFT_STATUS_NOT_FOUND, "from entry 7 on; that point is not among them");
-    expect_refusal(0, AT(5), DGRAFT_STATUS_NOT_FOUND, "other members");
+    expect_refusal(5, 0, DGRAFT_STATUS_NOT_FOUND, "lacks the log at entry 5: it has a gap between entry 3 and entry 7");
+    expect_refusal(0, AT(5), DGRAFT_STATUS_NOT_FOUND, "lacks the log at that time");
+    expect_refusal(5, 0, DGRAFT_STATUS_NOT_FOUND, "go back only to its snapshot, entry 6");
+    expect_state(6, 0, "abcd");
+}
+
+Test(stored_point, needs_a_backup_from_after_the_gap)
+{
+    make_backup(3, "a", AT(3));
+    snapshot((struct dgraft_position){6, 1}, "abcd", AT(6));
+    restart_after(6);
+    append(7, 1, 'e', 7);
+    append(8, 1, 'f', 8);
+    snapshot((struct dgraft_position){8, 1}, "abcdef", AT(8));
+    expect_refusal(7, 0, DGRAFT_STATUS_NOT_FOUND, "the backup, of entry 3, is too old");
+
+    /* A time in the gap is not helped by another backup. */
+    expect_refusal(0, AT(5), DGRAFT_STATUS_NOT_FOUND, "lacks the log at that time: it has a gap");
 }
 
 Test(stored_point, is_not_between_two_backups)
@@ -296,4 +313,7 @@ Test(stored_point, refuses_a_backup_of_another_history)
 {
     make_backup(3, "a", AT(3) + 1);
     expect_refusal(4, 0, DGRAFT_STATUS_FOREIGN, backup);
+    expect_refusal(4, 0, DGRAFT_STATUS_FOREIGN, "a later leader");
+    append(5, 1, 'c', 5);
+    expect_refusal(4, 0, DGRAFT_STATUS_FOREIGN, "have committed different entries");
 }
