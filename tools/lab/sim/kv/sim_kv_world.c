@@ -153,7 +153,8 @@ static void plan_arrival(void *context, uint64_t delay_ns, struct sim_packet *pa
 static void arrive(struct sim_kv *world, uint32_t slot, struct datagram *datagram)
 {
     /* Sealed bytes differ from run to run, so only the size is traced. */
-    sim_trace_event(&world->run->trace, slot, SIM_EVENT_DELIVER, &(uint64_t){datagram->size}, sizeof(uint64_t));
+    const uint64_t size = datagram->size;
+    sim_trace_event(&world->run->trace, slot, SIM_EVENT_DELIVER, &size, sizeof size);
     if (datagram->generation == world->generation) { /* a restore takes longer than any datagram */
         dgraft_memory_hub_inject(world->hub, &datagram->from, &datagram->to, datagram->bytes, datagram->size);
     }
