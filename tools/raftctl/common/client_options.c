@@ -15,8 +15,9 @@
 
 static const struct argp_option options[] = {
     {"servers", 's', "HOST:PORT,...", 0,
-     "Servers to ask; after tcp://, ask by TCP. One that runs leads to the others, but `snapshot` acts only on those "
-     "that are listed. Or the stub file of a replicated SQLite database, which also has the key (default: "
+     "Servers to ask; after tcp://, ask by TCP. `snapshot` acts only on these, and other commands find the remaining "
+     "members through any that answers. Or the stub file of a replicated SQLite database, which also has the key "
+     "(default: "
      "$DGRAFT_SERVERS; if that is not set, the only raftd@NAME of this machine, with its key)",
      1},
     {"key", 'k', "FILE", 0, "The clients' or the cluster's key, if the cluster has one (default: $DGRAFT_KEY)", 1},
