@@ -26,6 +26,14 @@ static enum dgraft_status add_remedy(struct dgraft_why *why, enum dgraft_status 
     return status;
 }
 
+static void append_text(struct dgraft_why *why, const char *text)
+{
+    if (why != NULL) {
+        const size_t used = strlen(why->text);
+        (void)snprintf(why->text + used, sizeof why->text - used, "%s", text);
+    }
+}
+
 static const char *point_text(const struct dgraft_stored_source *source, char text[ENTRY_TEXT_BYTES])
 {
     if (source->last_time_ns == 0) {
@@ -226,7 +234,10 @@ static enum dgraft_status refuse_inherited(const struct stored *stored, enum dgr
                          dgraft_stored_entry_text(beginning.index, beginning.time_ns, first));
     return add_remedy(
         why, status,
-        WITH_LIMIT("use a directory of the earlier cluster, or one of its backups by itself, without ", ""));
+        WITH_LIMIT(
+            "use a directory of the earlier cluster for that point. Otherwise take one of its backups from before "
+            "that point by itself, without ",
+            ""));
 }
 
 enum dgraft_status dgraft_stored_refuse_point(const struct stored *stored, struct dgraft_why *why)
@@ -260,6 +271,10 @@ enum dgraft_status dgraft_stored_refuse_point(const struct stored *stored, struc
         explain_missing_log(stored, subject, &report, place, &cause);
     }
 
+    if (beginning.index != 0 && beginning.time_ns == 0 && source->last_time_ns != 0) {
+        append_text(&cause, ". If that time is before the restore that made it, use the earlier cluster's files");
+    }
+
     /* The directory's own snapshot needs no other file. */
     if (summary->snapshot.index != 0) {
         const size_t used = strlen(cause.text);
@@ -270,6 +285,43 @@ enum dgraft_status dgraft_stored_refuse_point(const struct stored *stored, struc
         *why = cause;
     }
     return status;
+}
+
+/* Adds the remedy for a backup that is older than the restore that made the directory. */
+static void advise_earlier_backup(const struct stored *stored, struct own_beginning beginning, struct dgraft_why *why)
+{
+    const struct dgraft_stored_source *source = stored->source;
+    if (source->last_index == 0 && source->last_time_ns == 0) {
+        dgraft_why_remedy(why, "; ",
+                          WITH_BACKUP("leave out ", ", or give it a backup that was made since that restore"));
+        return;
+    }
+
+    /* A backup from after the point would bring back the mistake that is to be undone. */
+    const bool is_older = precedes(stored, beginning);
+    if (is_older && within_limits(source, stored->backup.snapshot.position.index, stored->backup.log_time_ns)) {
+        dgraft_why_remedy(why, "; ",
+                          WITH_LIMIT("that point is older, too, so use a directory of the earlier cluster for it. "
+                                     "Otherwise take the backup by itself, without ",
+                                     ""));
+        return;
+    }
+    if (is_older) {
+        dgraft_why_remedy(why, "; ",
+                          "that point is older than both, so use a directory of the earlier cluster for it, with an "
+                          "older backup or none");
+        return;
+    }
+
+    dgraft_why_remedy(why, "; ", WITH_BACKUP("give ", " a backup that was made between that restore and that point"));
+    if (beginning.time_ns == 0 && source->last_time_ns != 0) {
+        append_text(why, ", or for a time before that restore use the earlier cluster's files");
+    }
+    char snapshot[96];
+    (void)snprintf(snapshot, sizeof snapshot,
+                   ". Without a backup, the directory reaches back to its snapshot, entry %" PRIu64,
+                   stored->state->summary.snapshot.index);
+    append_text(why, snapshot);
 }
 
 enum dgraft_status dgraft_stored_refuse_cluster(const struct stored *stored, uint64_t cluster, struct dgraft_why *why)
@@ -290,14 +342,8 @@ enum dgraft_status dgraft_stored_refuse_cluster(const struct stored *stored, uin
     (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
                          "%.120s is a backup of an earlier cluster: it is older than the restore that made %.120s",
                          source->backup, source->path);
-    if (precedes(stored, beginning)) {
-        return add_remedy(why, DGRAFT_STATUS_FOREIGN,
-                          WITH_LIMIT("that point is older, too, so use a directory of the earlier cluster, or the "
-                                     "backup by itself, without ",
-                                     ""));
-    }
-    return add_remedy(why, DGRAFT_STATUS_FOREIGN,
-                      WITH_BACKUP("give ", " a backup that was made since that restore, or leave it out"));
+    advise_earlier_backup(stored, beginning, why);
+    return DGRAFT_STATUS_FOREIGN;
 }
 
 enum dgraft_status dgraft_stored_refuse_history(const struct stored *stored, struct dgraft_why *why)

@@ -155,8 +155,11 @@ for point in "${indexes[c]}" "${times[c]}"; do
     refused 1 'a.backup is a backup of an earlier cluster.*; that point is older' n1 --backup a.backup --to "$point"
     gives c old --backup a.backup --to "$point"
 done
+refused 1 'that point is older than both' n1 --backup c.backup --to "${times[a]}"
+gives a old --backup a.backup --to "${times[a]}"
 for point in "${indexes[f]}" "${times[f]}"; do
-    refused 1 'a.backup is a backup of an earlier cluster.*since that restore' n1 --backup a.backup --to "$point"
+    refused 1 'a.backup is a backup of an earlier cluster.*between that restore and' n1 --backup a.backup --to "$point"
+    gives g n1 --to "$(grep -o '[0-9]*$' err)"
     refused 1 'is too new; give --backup a backup' n1 --backup g.backup --to "$point"
     refused 1 'no state to apply it to; give --backup a backup' n1 --to "$point"
     gives g n1 --to "$(grep -o '[0-9]*$' err)"
@@ -167,4 +170,4 @@ refused 1 'e.backup is a backup of cluster .*, or leave out --backup' old --back
 refused 1 'a cluster that was restored from this one' old --to "${indexes[f]}"
 
 expect 0 "$raftctl" help snapshot
-tr -s ' \n' ' ' <out | grep -q 'acts only on those that are listed' || die 'the help promises snapshots on all members'
+tr -s ' \n' ' ' <out | grep -q 'acts only on these' || die 'the help promises snapshots on all members'
