@@ -160,8 +160,8 @@ size_t dgraft_driver_metrics(const struct dgraft_driver *driver, char *text, siz
     atomic_store(reads, false);
 
     const struct driver_threads *threads = &driver->base.calls.threads;
-    if (threads->watch_timers != NULL) {
-        threads->watch_timers(threads->context);
+    if (threads->watch_processor != NULL) {
+        source.processor_wait_ns = threads->watch_processor(threads->context);
     }
     return dgraft_driver_write_metrics(driver, &source, text, text_bytes);
 }

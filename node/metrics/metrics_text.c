@@ -152,9 +152,18 @@ static void write_durations(struct writer *out, const struct metrics *recorded)
     begin_typed(out, "applied_duration_seconds", "histogram",
                 "Time from appending an entry to having applied it, while this node leads.");
     sample_histogram(out, &recorded->applied);
+}
+
+static void write_processor(struct writer *out, const struct metrics_source *source)
+{
     begin_typed(out, "timer_lateness_seconds", "histogram",
                 "How late a thread woke for a timer. It is measured only while raftctl is reading the metrics.");
-    sample_histogram(out, &recorded->timer_lateness);
+    sample_histogram(out, &source->recorded->timer_lateness);
+    if (source->processor_wait_ns != 0) {
+        begin(out, "processor_wait_seconds_total",
+              "Time for which the threads of the node's loop have waited for a processor.");
+        sample_seconds(out, 0, source->processor_wait_ns);
+    }
 }
 
 static void write_callbacks(struct writer *out, const struct metrics *recorded)
@@ -285,6 +294,9 @@ static void write_traffic(struct writer *out, const struct metrics_source *sourc
 
     single(out, "applied_bytes_total", atomic_load(&source->recorded->applied_bytes),
            "Bytes of the commands that this node has applied.");
+    const struct dgraft_core_status *core = &source->status->core;
+    single(out, "uncommitted_bytes", core->role == DGRAFT_ROLE_LEADER ? core->uncommitted_bytes : 0,
+           "Bytes of the commands that this leader has yet to commit.");
 
     const uint64_t calls = atomic_load(&source->recorded->calls);
     single(out, "calls_under_way",
@@ -417,6 +429,7 @@ size_t dgraft_metrics_write(const struct metrics_source *source, char *text, siz
     write_history(&out, source);
     write_durations(&out, source->recorded);
     write_callbacks(&out, source->recorded);
+    write_processor(&out, source);
     write_contacts(&out, source);
     write_peers(&out, source);
     return out.length;

@@ -10,6 +10,7 @@ struct metrics_source {
     struct dgraft_storage_usage usage;
     dgraft_time_ns now_ns; /* by the clock of the driver's turns */
     uint64_t wall_ns;
+    dgraft_time_ns processor_wait_ns; /* 0: unknown */
 };
 
 /* Returns as snprintf does. */

@@ -3,8 +3,8 @@
  * syncs. It also does the work on snapshot files. The loop and standby threads never do this themselves: a disk that
  * stalls would keep them from sending heartbeats.
  *
- * On request it also measures how late its timers are, which shows whether the process gets to run. The loop's timers
- * would not: a busy loop does not sleep, so a CPU limit stops it in a turn or a sync, which then merely looks slow. */
+ * On request it also measures how late its timers are, which shows pauses of the whole process or machine. The loop's
+ * timers would not: a busy loop does not sleep, so a pause falls into a turn or a sync, which then merely looks slow. */
 #ifndef DGRAFT_NODE_BACKGROUND_THREAD_H
 #define DGRAFT_NODE_BACKGROUND_THREAD_H
 

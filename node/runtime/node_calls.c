@@ -79,6 +79,7 @@ size_t dgraft_node_metrics(struct dgraft_node *node, char *text, size_t text_byt
         .status = &status, .now_ns = system->driver_ns(system->context), .wall_ns = system->wall_ns(system->context)};
     if (system->run_driver == NULL) {
         dgraft_background_measure(&node->loop.background, &source.usage);
+        source.processor_wait_ns = dgraft_loop_processor_wait_ns(&node->loop);
     } else {
         dgraft_driver_measure(node->loop.driver, &source.usage);
     }

@@ -8,6 +8,7 @@
 #include "library_thread.h"
 #include "min_max.h"
 #include "node_keys.h"
+#include "processor_wait.h"
 #include "time_units.h"
 
 #include <errno.h>
@@ -247,10 +248,22 @@ static void publish_status(void *context)
     (void)pthread_mutex_unlock(&loop->published_lock);
 }
 
-static void watch_timers(void *context)
+dgraft_time_ns dgraft_loop_processor_wait_ns(struct node_loop *loop)
+{
+    dgraft_time_ns sum_ns = 0;
+    for (uint32_t i = 0; i < LOOP_THREADS; i++) {
+        if (!dgraft_thread_add_wait(atomic_load(&loop->threads[i].system_id), &sum_ns)) {
+            return 0; /* a partial sum would look like a counter that was reset */
+        }
+    }
+    return sum_ns;
+}
+
+static dgraft_time_ns watch_processor(void *context)
 {
     struct node_loop *loop = context;
     dgraft_background_watch_timers(&loop->background);
+    return dgraft_loop_processor_wait_ns(loop);
 }
 
 static void wake_and_pause(struct node_loop *loop)
@@ -416,8 +429,9 @@ static void wait_for(pthread_cond_t *wanted, pthread_mutex_t *lock, uint64_t dur
 
 static void *loop_main(void *context)
 {
-    const struct loop_thread *thread = context;
+    struct loop_thread *thread = context;
     struct node_loop *loop = thread->loop;
+    atomic_store(&thread->system_id, dgraft_thread_system_id());
     this_thread = thread->number;
     inside = loop;
     while (!atomic_load(&loop->stopping)) {
@@ -501,7 +515,7 @@ enum dgraft_status dgraft_loop_start(struct node_loop *loop)
                                            .await_peers = await_peers,
                                            .answer_meanwhile = answer_meanwhile,
                                            .publish_status = publish_status,
-                                           .watch_timers = watch_timers,
+                                           .watch_processor = watch_processor,
                                            .context = loop,
                                            .snapshot_calls = loop->variant.snapshot_calls};
     dgraft_driver_set_threads(loop->driver, &threads);
@@ -518,7 +532,8 @@ enum dgraft_status dgraft_loop_start(struct node_loop *loop)
 
     for (uint32_t count = 0; count < LOOP_THREADS; count++) { /* the loop thread last */
         struct loop_thread *thread = &loop->threads[LOOP_THREADS - 1 - count];
-        *thread = (struct loop_thread){.loop = loop, .number = LOOP_THREADS - 1 - count};
+        thread->loop = loop;
+        thread->number = LOOP_THREADS - 1 - count;
         if (dgraft_thread_create(&thread->id, NULL, loop_main, thread) != 0) {
             end_threads(loop, count);
             return DGRAFT_STATUS_NO_MEMORY;

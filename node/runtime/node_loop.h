@@ -31,6 +31,7 @@ struct loop_thread {
     struct node_loop *loop;
     uint32_t number;
     pthread_t id;
+    atomic_long system_id; /* 0: it has not run yet */
 };
 
 /* dgraft_bus_open, dgraft_survey_open and dgraft_nng_warning. node_open.c says why they are not called by name. */
@@ -121,6 +122,9 @@ bool dgraft_loop_may_end(struct node_loop *loop);
 
 /* Fills in a status as of the last turn, or some milliseconds older while a long callback runs. */
 void dgraft_loop_status(struct node_loop *loop, struct dgraft_driver_status *status);
+
+/* Returns how long the threads that run the loop have waited for a processor, together; 0: unknown. Any thread. */
+dgraft_time_ns dgraft_loop_processor_wait_ns(struct node_loop *loop);
 
 /* Makes the loop use new keys at once, unless a turn is under way: then the next one does. */
 void dgraft_loop_hurry_keys(struct node_loop *loop);

@@ -2,6 +2,7 @@
 """The HTTP answers of `raftctl serve` and `raftd --http` while a cluster fails. Arguments: RAFTCTL RAFTD."""
 
 import json
+import os
 import re
 import select
 import socket
@@ -76,6 +77,10 @@ def check_slowest(cluster, address):
     assert [member["node"] for member in measured["members"]] == [1, 2, 3] and measured["seconds"] >= 5, measured
     until("the page's slowest stage", lambda: state(address)["slow"]["stage"] != "unknown")
     until("node 3 to notice a pause", lambda: has_noticed_pause(cluster))
+    if os.path.exists("/proc/self/schedstat"):
+        for source in (address, cluster.http[3]):
+            until("a wait for the processor",
+                  lambda at=source: metric_of(at, 'dgraft_processor_wait_seconds_total{node="3"}') > 0)
     until("the put's bytes to count", lambda: metric_of(address, 'dgraft_applied_bytes_total{node="3"}') >= 2)
 
 

@@ -31,8 +31,8 @@ struct slow_member {
     double quickest_s;   /* the quickest of those round trips took at most this long */
     double shares[SLOW_CALLBACKS];
     double call_s[SLOW_CALLBACKS]; /* of one batch, or one request */
-    double late_share;             /* for which its timers were overdue, because it did not get to run */
-    double pause_s;                /* how long one such pause typically lasts, at most */
+    double late_share;             /* for which it had work, and did not get to run */
+    double pause_s;                /* the typical lateness of its timers, rounded up */
     double token_share;            /* of all its SQLite writers together, so it may exceed 1 */
     double queue;                  /* commands that wait to be committed or applied */
 };
@@ -41,8 +41,9 @@ struct slow_figures {
     double seconds;
     dgraft_node_id leader;         /* 0: no leader */
     struct dgraft_leaders leaders; /* the leader's option */
-    double entries;                /* this and the next three are the leader's */
+    double entries;                /* this and the next four are the leader's */
     double bytes;                  /* of the commands that it has applied */
+    double uncommitted_bytes;      /* at the end */
     double commit_s;
     double applied_s;
     bool entries_wait; /* at the end, the leader has entries that are not applied */
@@ -85,6 +86,9 @@ void slow_figures_take(const json_t *before, const json_t *now, double seconds, 
 /* Returns NULL if there is no such member. */
 const struct slow_member *slow_member_of(const struct slow_figures *figures, dgraft_node_id id);
 const char *slow_callback_name(enum slow_callback callback);
+
+/* Returns whether the leader sends its followers large commands, or has many bytes in flight to them. */
+bool slow_sends_bulk(const struct slow_figures *figures);
 
 struct slow_verdict slow_judge(const struct slow_figures *figures);
 

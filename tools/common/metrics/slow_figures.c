@@ -122,6 +122,14 @@ static double limit_share(double share)
     return share < 1 ? share : 1;
 }
 
+/* Timers miss the wait of a busy thread while others run, and the kernel's count misses pauses of the whole machine. */
+static double read_late_share(const struct readings *readings, double seconds)
+{
+    const double timers_s = read_added(readings, (struct series){"timer_lateness_seconds", .suffix = "_sum"});
+    const double waited_s = read_added(readings, (struct series){.family = "processor_wait_seconds_total"});
+    return limit_share(divide(timers_s > waited_s ? timers_s : waited_s, seconds));
+}
+
 /* A request that is refused has been through its callback, too. */
 static double count_requests(const struct readings *readings, const char *kind)
 {
@@ -170,8 +178,7 @@ static void take_member(const struct readings *readings, double seconds, const s
     member->waits_for_snapshot = read_value(readings->before, member->id, snapshot_wait) > 0 ||
                                  read_value(readings->now, member->id, snapshot_wait) > 0;
     member->token_share = divide(read_added(readings, (struct series){.family = "token_wait_seconds_total"}), seconds);
-    member->late_share =
-        limit_share(divide(read_added(readings, (struct series){"timer_lateness_seconds", .suffix = "_sum"}), seconds));
+    member->late_share = read_late_share(readings, seconds);
     member->pause_s = read_typical_pause(readings);
     member->sync_s = read_mean(readings, "sync_duration_seconds", NULL);
     member->queue = SLOW_UNKNOWN;
@@ -215,6 +222,7 @@ void slow_figures_take(const json_t *before, const json_t *now, double seconds, 
     const struct readings of_leader = {before, now, out->leader};
     out->entries = read_added(&of_leader, (struct series){"commit_duration_seconds", .suffix = "_count"});
     out->bytes = read_added(&of_leader, (struct series){.family = "applied_bytes_total"});
+    out->uncommitted_bytes = read_value(now, out->leader, (struct series){.family = "uncommitted_bytes"});
     out->commit_s = read_mean(&of_leader, "commit_duration_seconds", NULL);
     out->applied_s = read_mean(&of_leader, "applied_duration_seconds", NULL);
     out->entries_wait = best->leader == best->node && best->applied < best->last;

@@ -16,7 +16,8 @@
 #define QUICK_S    0.01 /* no stage below this is named */
 #define BUSY_SHARE 0.5
 
-#define STUCK_SHARE 0.35 /* a member counts as stuck after two seconds, which is a little more of the interval */
+#define SAVING_SHARE 0.2  /* a second of the interval */
+#define STUCK_SHARE  0.35 /* a member counts as stuck after two seconds, which is a little more of the interval */
 
 /* An entry may wait for the previous sync before its own, and a busy machine adds some milliseconds. */
 #define LOSS_TIMES    3
@@ -30,7 +31,7 @@
 #define VARYING_TIMES   2 /* the mean round trip, compared with the bound on the quickest */
 #define SUCCESSOR_TIMES 5 /* how much quicker its syncs must be */
 
-/* A member is starved if its timers are overdue for this part of the time. A sync or a round trip wakes several threads
+/* A member is starved if it does not get to run for this part of the time. A sync or a round trip wakes several threads
  * in turn, so it may take so many pauses. */
 #define STARVED_SHARE 0.2
 #define PAUSE_TIMES   4
@@ -244,6 +245,10 @@ static struct slow_verdict judge_stages(const struct slow_figures *figures, cons
     }
 
     struct slow_verdict longest = find_longest_stage(figures, followers);
+    if (longest.stage == SLOW_STAGE_QUICK && leader->shares[SLOW_SAVE] >= SAVING_SHARE) {
+        return blame_callbacks(leader); /* the calls that wait for it have not been timed yet */
+    }
+
     const double latency_s = larger(figures->commit_s, figures->applied_s);
     if (longest.stage != SLOW_STAGE_CALLBACK && figures->entries < 1 && !figures->entries_wait) {
         verdict = longest.stage == SLOW_STAGE_NETWORK ? longest : verdict; /* reads wait for it */
@@ -270,6 +275,7 @@ static struct slow_verdict judge_stages(const struct slow_figures *figures, cons
 /* Returns whether a starved member's pauses can account for the stage that seems slowest. */
 static bool explains(const struct slow_member *starved, const struct slow_verdict *verdict)
 {
+    const bool is_severe = starved->late_share >= BUSY_SHARE;
     if (verdict->stage == SLOW_STAGE_UNKNOWN || verdict->stage == SLOW_STAGE_SNAPSHOT) {
         return false;
     }
@@ -277,9 +283,14 @@ static bool explains(const struct slow_member *starved, const struct slow_verdic
         return verdict->member == starved->id && starved->late_share >= BUSY_SHARE * smaller(busy_share(starved), 1);
     }
     if (verdict->stage == SLOW_STAGE_IDLE || verdict->stage == SLOW_STAGE_QUICK) {
-        return starved->pause_s > QUICK_S; /* no stage includes a request's wait in the socket */
+        return is_severe || starved->pause_s > QUICK_S; /* no stage includes a request's wait in the socket */
     }
-    return starved->late_share >= BUSY_SHARE || verdict->time_s <= PAUSE_TIMES * starved->pause_s;
+    if (verdict->time_s <= PAUSE_TIMES * starved->pause_s) {
+        return true;
+    }
+
+    /* A sync or a callback is timed by itself, but a round trip or a commit also waits behind the member's other work. */
+    return is_severe && verdict->stage != SLOW_STAGE_DISK && verdict->stage != SLOW_STAGE_CALLBACK;
 }
 
 /* Returns the most starved of the members that delay calls; NULL: none. */
@@ -295,11 +306,19 @@ static const struct slow_member *find_starved(const struct slow_figures *figures
     return worst;
 }
 
-/* The bytes in flight follow from Little's law. */
-static bool sends_bulk(const struct slow_figures *figures)
+bool slow_sends_bulk(const struct slow_figures *figures)
 {
-    return figures->entries >= 1 && (figures->bytes >= LARGE_BYTES * figures->entries ||
-                                     figures->bytes * figures->commit_s >= IN_FLIGHT_BYTES * figures->seconds);
+    const struct followers followers = rank_followers(figures);
+    if (last_needed(&followers) == NULL) {
+        return false;
+    }
+    if (figures->entries < 1) {
+        return figures->uncommitted_bytes >= LARGE_BYTES; /* one command may take longer than the interval */
+    }
+
+    const double in_flight = figures->bytes / figures->seconds * figures->commit_s; /* Little's law */
+    return figures->bytes >= LARGE_BYTES * figures->entries ||
+           larger(in_flight, figures->uncommitted_bytes) >= IN_FLIGHT_BYTES;
 }
 
 /* Replaces a stage that is only a symptom by its cause. */
@@ -311,13 +330,13 @@ static struct slow_verdict find_cause(const struct slow_figures *figures)
     if (starved != NULL && explains(starved, &verdict)) {
         return (struct slow_verdict){SLOW_STAGE_PROCESSOR, starved->id, SLOW_CALLBACKS, .starved = starved->id};
     }
-    if (starved != NULL && starved->pause_s >= QUICK_S) {
+    if (starved != NULL && (starved->pause_s >= QUICK_S || starved->late_share >= BUSY_SHARE)) {
         verdict.starved = starved->id;
     }
 
     /* A heartbeat is small, so the time that large commands take on a link shows in no round trip. */
     const bool lacks_cause = verdict.stage == SLOW_STAGE_LOSS || verdict.stage == SLOW_STAGE_UNEXPLAINED;
-    if (lacks_cause && followers.needed > 0 && sends_bulk(figures)) {
+    if (lacks_cause && slow_sends_bulk(figures)) {
         verdict.stage = SLOW_STAGE_BANDWIDTH;
         verdict.member = 0;
         verdict.time_s = figures->commit_s;

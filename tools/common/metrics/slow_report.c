@@ -62,6 +62,9 @@ static void add_command_rate(struct line *line, const struct slow_figures *figur
     if (rate >= NOTICEABLE_RATE) {
         line_add(line, "; commands add up to %s a second for each follower", format_bytes(rate).text);
     }
+    if (figures->entries < 1 && slow_sends_bulk(figures)) {
+        line_add(line, "; %s of commands are still on their way", format_bytes(figures->uncommitted_bytes).text);
+    }
 }
 
 static void add_starved(struct line *line, const struct slow_figures *figures, dgraft_node_id id)
@@ -146,12 +149,18 @@ static void add_stage(struct line *line, const struct slow_figures *figures, con
     case SLOW_STAGE_PROCESSOR:
         add_starved(line, figures, verdict->member);
         line_add(line, "; check its CPU limit, and the load on its host");
+        if (slow_sends_bulk(figures)) {
+            add_command_rate(line, figures);
+        }
         break;
     case SLOW_STAGE_CALLBACK:
         add_callback(line, verdict);
         break;
     case SLOW_STAGE_BANDWIDTH:
-        line_add(line, "the bandwidth from node %u, %s a commit", figures->leader, format_time(verdict->time_s).text);
+        line_add(line, "the bandwidth from node %u", figures->leader);
+        if (verdict->time_s > 0) {
+            line_add(line, ", %s a commit", format_time(verdict->time_s).text);
+        }
         add_command_rate(line, figures);
         line_add(line, "; if the links can carry more, check them for drops");
         break;

@@ -136,4 +136,7 @@ Test(slow_figures, take_the_pause_from_the_bucket_with_the_most_lateness)
     cr_assert_float_eq(members[0].pause_s, 0.1, 1e-9);
     cr_assert_float_eq(members[1].late_share, SLOW_UNKNOWN, 1e-9);
     cr_assert_float_eq(figures.bytes, 4000, 1e-9);
+
+    add("processor_wait_seconds_total", "{node=\"1\"}", 10, 13);
+    cr_assert_float_eq(take()->late_share, 0.75, 1e-9);
 }

@@ -270,8 +270,21 @@ Test(slowest, is_a_followers_processor_only_if_calls_need_that_follower)
     expect(SLOW_STAGE_PROCESSOR, 3);
 }
 
+Test(slowest, is_the_processor_if_a_member_mostly_waits_for_it_although_its_timers_are_punctual)
+{
+    starve(&node[0], 0.75, SLOW_NONE);
+    expect(SLOW_STAGE_PROCESSOR, 1);
+    set_latency(0.3, 0.3);
+    node[1].round_trip_s = node[2].round_trip_s = 0.2;
+    expect(SLOW_STAGE_PROCESSOR, 1);
+    node[0].sync_s = 0.25;
+    cr_assert_eq(expect(SLOW_STAGE_DISK, 1).starved, 1);
+}
+
 Test(slowest, is_a_save_that_has_not_returned)
 {
+    node[0].shares[SLOW_SAVE] = 0.3;
+    cr_assert_eq(expect(SLOW_STAGE_CALLBACK, 1).callback, SLOW_SAVE);
     node[0].is_stuck = true;
     node[0].shares[SLOW_SAVE] = 0.4; /* it began two seconds ago */
     cr_assert_eq(expect(SLOW_STAGE_CALLBACK, 1).callback, SLOW_SAVE);
@@ -294,5 +307,18 @@ Test(slowest, is_bandwidth_and_not_loss_if_many_bytes_are_in_flight)
     cr_assert_not_null(strstr(text, "1.2 MB a second"), "%s", text);
 
     figures.count = 1;
+    expect(SLOW_STAGE_UNEXPLAINED, 0);
+}
+
+Test(slowest, is_bandwidth_if_one_command_outlasts_the_interval)
+{
+    figures.entries = 0;
+    figures.entries_wait = true;
+    figures.uncommitted_bytes = 1e6;
+    set_latency(SLOW_NONE, SLOW_NONE);
+    expect(SLOW_STAGE_BANDWIDTH, 0);
+    cr_assert_not_null(strstr(text, "1.0 MB"), "%s", text);
+
+    node[1].round_trip_s = node[2].round_trip_s = SLOW_NONE; /* they are down */
     expect(SLOW_STAGE_UNEXPLAINED, 0);
 }
