@@ -69,7 +69,7 @@ static void add_command_rate(struct line *line, const struct slow_figures *figur
 
 static void add_starved(struct line *line, const struct slow_figures *figures, dgraft_node_id id)
 {
-    line_add(line, "the processor of node %u, which does not get to run %s of the time", id,
+    line_add(line, "the processor of node %u, which does not get to run up to %s of the time", id,
              format_share(slow_member_of(figures, id)->late_share).text);
 }
 
