@@ -253,7 +253,8 @@ static void await_done(const struct member *member, dgraft_index last)
                    (unsigned long long)status.core.commit, (unsigned long long)status.core.snapshot.position.index);
 }
 
-/* On a bus whoever is connected hears what is meant for one: that is counted, and nothing is refused. */
+/* On a bus, a frame for another member is counted, and not refused. `is_done` has seen that count; this status may be an
+ * older one, if a turn is under way. */
 static void expect_nothing_refused(const struct member *member)
 {
     struct dgraft_driver_status status;
@@ -265,7 +266,9 @@ static void expect_nothing_refused(const struct member *member)
     if (road == OVER_NARROW_UDP) {
         cr_assert_leq(status.transport.receive_buffer_bytes, USUAL_BUFFER_BYTES / 2);
     }
-    cr_assert(road == OVER_GROUP || (status.frames_overheard > 0) == !over_udp(), "%s", member->directory);
+    if (over_udp() && road != OVER_GROUP) {
+        cr_assert_eq(status.frames_overheard, 0, "%s", member->directory);
+    }
     cr_assert_eq(status.client_transport.receive_buffer_bytes > 0, !over_udp());
 }
 
