@@ -1,5 +1,6 @@
 /* At the end of a run, the disks of a healthy cluster all run out of space. As long as writes fit into the existing
- * segments, there must be a leader that commits, even if a new one has to be elected. */
+ * segments, there must be a leader that commits, even if a new one has to be elected. If snapshots have failed, that
+ * leader may take no commands (decision 28), but it must still commit its first entry. */
 #include "sim_run.h"
 
 #define WRITES_MAX     4000u /* until no node has space for another segment */
@@ -43,6 +44,19 @@ static bool run_short(struct sim_run *run)
     return true;
 }
 
+/* Returns whether a leader has committed all of its log, and keeps the remaining space for a snapshot that has failed. */
+static bool keeps_room_for_snapshot(struct sim_run *run)
+{
+    const struct sim_node *leader = sim_only_leader(run);
+    if (leader == NULL) {
+        return false;
+    }
+
+    struct dgraft_driver_status status;
+    dgraft_driver_status(leader->driver, &status);
+    return status.snapshot_failed && status.snapshot_wait_ns != 0 && status.core.commit == status.core.last.index;
+}
+
 /* Returns whether some leader commits a small command. */
 static bool commits(struct sim_run *run)
 {
@@ -61,8 +75,11 @@ static bool commits(struct sim_run *run)
         }
     }
 
-    return any_full(run) || sim_check_fail(&run->check, "L-ROOM: all disks are low on space, and nobody %s",
-                                           operation == NULL ? "leads" : "commits what would fit");
+    if (any_full(run) || keeps_room_for_snapshot(run)) {
+        return true;
+    }
+    return sim_check_fail(&run->check, "L-ROOM: all disks are low on space, and nobody %s",
+                          operation == NULL ? "leads" : "commits what would fit");
 }
 
 bool sim_low_on_space(struct sim_run *run)
