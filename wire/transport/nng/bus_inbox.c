@@ -19,7 +19,7 @@ bool dgraft_bus_inbox_open(struct bus_inbox *inbox)
 
 static bool accepts_more(const struct bus_inbox *inbox)
 {
-    return !inbox->is_stopped && inbox->count < BUS_INBOX_MESSAGES && inbox->bytes < BUS_INBOX_BYTES;
+    return inbox->count < BUS_INBOX_MESSAGES && inbox->bytes < BUS_INBOX_BYTES;
 }
 
 /* Returns whether the reader may go on. */
@@ -41,7 +41,7 @@ static bool add_message(struct bus_reader *reader, nng_msg *message)
     return goes_on;
 }
 
-/* Runs on a thread of nng. A receive without a timeout fails only when its socket closes. */
+/* Runs on a thread of nng. A receive without a timeout fails only when it is stopped. */
 static void message_arrived(void *context)
 {
     struct bus_reader *reader = context;
@@ -104,16 +104,17 @@ bool dgraft_bus_inbox_take(struct bus_inbox *inbox, struct bus_message *out)
 
 void dgraft_bus_inbox_stop(struct bus_inbox *inbox)
 {
-    (void)pthread_mutex_lock(&inbox->lock);
-    inbox->is_stopped = true;
-    (void)pthread_mutex_unlock(&inbox->lock);
+    for (struct bus_reader *reader = inbox->readers; reader < inbox->readers + BUS_READERS; reader++) {
+        if (reader->aio != NULL) {
+            nng_aio_stop(reader->aio); /* waits for its callback */
+        }
+    }
 }
 
 void dgraft_bus_inbox_close(struct bus_inbox *inbox)
 {
     for (struct bus_reader *reader = inbox->readers; reader < inbox->readers + BUS_READERS; reader++) {
         if (reader->aio != NULL) {
-            nng_aio_stop(reader->aio); /* waits for its callback */
             nng_aio_free(reader->aio);
         }
     }

@@ -30,9 +30,8 @@ struct bus_reader {
 };
 
 struct bus_inbox {
-    pthread_mutex_t lock; /* for the queue, `is_stopped` and each `is_paused` */
+    pthread_mutex_t lock; /* for the queue and each `is_paused` */
     int descriptor;
-    bool is_stopped;
     size_t first;
     size_t count;
     size_t bytes;
@@ -49,10 +48,11 @@ int dgraft_bus_inbox_read(struct bus_inbox *inbox, nng_socket socket, dgraft_nod
 /* Takes the oldest message, which the caller must free. Returns false if there is none. */
 bool dgraft_bus_inbox_take(struct bus_inbox *inbox, struct bus_message *out);
 
-/* Lets each reader pause after its next message. */
+/* Ends all receives, and waits for their callbacks. Call it before a socket is closed: nng accepts a receive on a socket
+ * that is closing, never ends it, and later cancels it in freed memory. */
 void dgraft_bus_inbox_stop(struct bus_inbox *inbox);
 
-/* Frees the waiting messages. The sockets must be closed first. */
+/* Frees the waiting messages. Stop the inbox and close its sockets first. */
 void dgraft_bus_inbox_close(struct bus_inbox *inbox);
 
 #endif

@@ -23,6 +23,7 @@ static void open_sockets(void)
 
 static void close_sockets(void)
 {
+    dgraft_bus_inbox_stop(&inbox);
     dgraft_nng_close(sender);
     dgraft_bus_socket_close(receiver);
     dgraft_bus_inbox_close(&inbox);
@@ -96,4 +97,16 @@ Test(bus_inbox, holds_a_limited_number_of_messages_and_loses_none)
 Test(bus_inbox, holds_a_limited_number_of_bytes_and_loses_none)
 {
     overfill(4, BUS_INBOX_BYTES / 4);
+}
+
+/* A receive that outlasts the stop could be renewed while its socket closes. */
+Test(bus_inbox, receives_nothing_once_it_is_stopped)
+{
+    send_number(0, sizeof(size_t));
+    await_waiting(1);
+    dgraft_bus_inbox_stop(&inbox);
+
+    send_number(1, sizeof(size_t));
+    nap_ms(60);
+    cr_assert_eq(count_waiting(), 1);
 }
