@@ -8,7 +8,12 @@
  * lost peer is not dialed again. So a dialer or socket is closed only if its connections have accepted no message for a
  * moment (dgraft_nng_peer_clear, dgraft_nng_peer_stop_receiving), and a close that takes too long is abandoned
  * (dgraft_nng_close_in_time). One case cannot be avoided here: a send fails on a connection that has unread
- * messages. So a node warns of this version (dgraft_nng_warning). */
+ * messages. So a node warns of this version (dgraft_nng_warning).
+ *
+ * Two other races cannot be avoided either, because nng does not tell when a dialer or listener is busy. Both need a
+ * thread of nng to be delayed at the moment of a close:
+ *   - a connection that is closed during its handshake keeps its descriptor, and that of its listener;
+ *   - nng 1.9 to 1.11 free a dialer whose attempt is just completing, and abort (nng's issue 2208). */
 #include "nng_endpoints.h"
 
 #include "clock.h"

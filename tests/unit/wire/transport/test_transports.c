@@ -533,7 +533,9 @@ static bool open_speak_close(const struct transport_kind *kind, struct dgraft_tr
     stays->ops->peer_remove(stays, 2);
     add_peer(stays, 2, comes);
     add_peer(comes, 1, stays);
+    /* Each end dials the other. nng can leak a connection that is closed during its handshake, so wait for both. */
     expect_heard(stays, 2, comes, "there?");
+    expect_heard(comes, 1, stays, "here");
     for (int i = 0; i < 20; i++) { /* more than a bus has space for */
         cr_assert_eq(send_to(stays, 2, bytes, size), DGRAFT_OK);
         cr_assert_eq(send_to(comes, 1, bytes, size), DGRAFT_OK);
