@@ -14,6 +14,7 @@ void row(const char *server, const char *json)
     if (json != NULL) {
         added->json = json_loads(json, 0, NULL);
         cr_assert_not_null(added->json, "%s", json);
+        (void)json_object_update_missing_new(added->json, json_pack("{ss}", "version", STATUS_OLDEST_RELEASE));
     }
     status_row_read(added);
 }

@@ -24,7 +24,7 @@ extern struct status_view view;
 extern struct status_judgement judged;
 extern char verdict[2000];
 
-/* Adds a server's answer. NULL: it is silent. */
+/* Adds a server's answer, with a supported `version` unless it has one. NULL: it is silent. */
 void row(const char *server, const char *json);
 
 void reset(void);

@@ -73,7 +73,8 @@ bool status_judge_version(struct status_check *check, const struct status_row *r
 /* Returns whether a node calls itself unhealthy because its state differs. status_judge_program names that cause. */
 bool status_doubts_own_state(const struct status_row *row);
 
-/* Adds what the members, or the one node that is judged, report about their states, their results and the log's time. */
+/* Adds what the members, or the one node that is judged, report about their releases, states and results, and the
+ * log's time. */
 void status_judge_program(struct status_check *check);
 
 /* Finds out why there is no leader. This becomes the first cause. */

@@ -1,5 +1,7 @@
 #include "status_json.h"
 
+#include <stdlib.h>
+
 uint64_t status_number(const json_t *object, const char *name)
 {
     const json_int_t value = json_integer_value(json_object_get(object, name));
@@ -41,6 +43,18 @@ bool status_set_has(const json_t *set, uint64_t node)
         }
     }
     return false;
+}
+
+bool status_release_is_supported(const json_t *status)
+{
+    char *rest;
+    const long major = strtol(status_string(status, "version", ""), &rest, 10);
+    if (*rest != '.') {
+        return false;
+    }
+
+    const long minor = strtol(rest + 1, NULL, 10);
+    return major > 0 || (major == 0 && minor >= STATUS_OLDEST_MINOR);
 }
 
 bool status_knows_wrong_state(const json_t *status)

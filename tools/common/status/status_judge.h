@@ -134,6 +134,8 @@ enum status_severity {
     X(LOAD_DIFFERS, "load_differs", STATUS_FAULT, describe_load_differs)                                               \
     /* it understands `version`, and needs `cluster_version` */                                                        \
     X(TOO_OLD, "too_old", STATUS_FAULT, describe_too_old)                                                              \
+    /* it runs dgraft `release` (NULL: unknown), which is before STATUS_OLDEST_RELEASE */                              \
+    X(UNSUPPORTED, "unsupported_release", STATUS_NOTE, describe_unsupported)                                           \
     /* the log's time is `ahead_ms` ahead of its clock */                                                              \
     X(TIME_AHEAD, "log_time_ahead", STATUS_NOTE, describe_time_ahead)                                                  \
     /* its state has no room, as its `message` says */                                                                 \
@@ -175,6 +177,7 @@ struct status_cause {
     const char *address; /* from the list of members */
     const char *server;  /* an address at which this client got an answer */
     const char *key;     /* as the status names it */
+    const char *release; /* of dgraft, as the status names it */
     const char *message; /* what is wrong, usually in the node's own words */
     const char *fault;   /* `message` without its remedy */
 

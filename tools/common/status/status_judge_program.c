@@ -93,6 +93,17 @@ static void judge_difference(struct status_check *check, enum status_cause_kind 
     }
 }
 
+/* Members cannot tell an unsupported release by its messages, so only its status shows it. */
+static void judge_release(struct status_check *check, const struct status_row *row)
+{
+    if (!status_release_is_supported(row->json)) {
+        status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_UNSUPPORTED,
+                                                      .node = row->node,
+                                                      .release = status_string(row->json, "version", NULL),
+                                                      .since_ms = STATUS_UNKNOWN_MS});
+    }
+}
+
 void status_judge_program(struct status_check *check)
 {
     struct status_cause ahead = {.kind = STATUS_CAUSE_TIME_AHEAD, .since_ms = STATUS_UNKNOWN_MS};
@@ -102,6 +113,8 @@ void status_judge_program(struct status_check *check)
         if (!is_judged(check, row)) {
             continue;
         }
+        judge_release(check, row);
+
         const uint64_t loaded = status_number(json_object_get(row->json, "comparison"), "load_differs");
         if (loaded != 0) {
             status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_LOAD_DIFFERS,

@@ -47,6 +47,22 @@ void describe_too_old(struct line *line, const struct status_judgement *judged, 
     status_text_remedy(line, judged, cause->node, TROUBLE_TOO_OLD);
 }
 
+void describe_unsupported(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
+{
+    char release[32];
+    (void)judged;
+    line_add(line, "; warning: node %" PRIu64, cause->node);
+    if (cause->release != NULL) {
+        line_add(line, " runs dgraft %s", status_text_escape(cause->release, release, sizeof release));
+    } else {
+        line_add(line, " does not report its version of dgraft");
+    }
+
+    line_add(line_begin_advice(line),
+             ": upgrade it to " STATUS_OLDEST_RELEASE " or later, because a cluster that mixes "
+             "earlier releases with this one is not supported");
+}
+
 /* `nodes` is set if the cause stands for several members, whose snapshots are at entries `index` to `other_index`. */
 void describe_load_differs(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {

@@ -82,7 +82,7 @@ static void add_headline(struct line *line, const struct status_judgement *judge
 
 /* Of the remedies for one member, the one with the highest rank is given, or else the first. Stopping a node that has
  * lost its files may destroy the last copy of the data. Rank 0 is about something else than the member, such as a copy
- * of it. */
+ * of it, its clock or its release. */
 static int rank_of(const struct status_cause *cause)
 {
     static const enum status_cause_kind ranked[] = {
@@ -98,7 +98,8 @@ static int rank_of(const struct status_cause *cause)
         cause->message != NULL) {
         return 2; /* the member knows why its snapshot fails, which may not be for lack of space */
     }
-    return cause->node != 0 && cause->kind != STATUS_CAUSE_CLAIMED && cause->kind != STATUS_CAUSE_TIME_AHEAD;
+    return cause->node != 0 && cause->kind != STATUS_CAUSE_CLAIMED && cause->kind != STATUS_CAUSE_TIME_AHEAD &&
+           cause->kind != STATUS_CAUSE_UNSUPPORTED;
 }
 
 static bool has_advice(const struct status_judgement *judged, const struct status_cause *cause)
@@ -109,6 +110,20 @@ static bool has_advice(const struct status_judgement *judged, const struct statu
     return line.advice != NULL;
 }
 
+/* Returns whether an unsupported release may explain a cause that otherwise points to the network. Members ignore the
+ * messages of some releases. */
+static bool may_be_ignored(const struct status_judgement *judged, const struct status_cause *cause,
+                           uint64_t unsupported)
+{
+    if (cause->kind == STATUS_CAUSE_CUT_APART) {
+        return unsupported == cause->node || unsupported == cause->peer;
+    }
+    if (cause->kind == STATUS_CAUSE_FOLLOWS_NOBODY || cause->kind == STATUS_CAUSE_UNHEARD) {
+        return unsupported == cause->node || unsupported == judged->best->node;
+    }
+    return false;
+}
+
 /* Returns whether a cause's advice gives way. */
 static bool is_overruled(const struct status_judgement *judged, const struct status_cause *cause)
 {
@@ -116,10 +131,14 @@ static bool is_overruled(const struct status_judgement *judged, const struct sta
     for (const struct status_cause *other = judged->causes; other < judged->causes + judged->count; other++) {
         const bool stops_it = cause->kind == STATUS_CAUSE_SCATTERED ||
                               (cause->kind == STATUS_CAUSE_EXCHANGED && cause->peer == other->node) ||
-                              (cause->kind == STATUS_CAUSE_CLAIMED && cause->node == other->node);
+                              (cause->kind == STATUS_CAUSE_CLAIMED && cause->node == other->node) ||
+                              (cause->kind == STATUS_CAUSE_UNSUPPORTED && cause->node == other->node);
         const bool comes_first = other->node == cause->node && rank != 0 &&
                                  (rank_of(other) > rank || (rank_of(other) == rank && other < cause));
         if ((other->kind == STATUS_CAUSE_LAST_COPY && stops_it) || (comes_first && has_advice(judged, other))) {
+            return true;
+        }
+        if (other->kind == STATUS_CAUSE_UNSUPPORTED && may_be_ignored(judged, cause, other->node)) {
             return true;
         }
     }

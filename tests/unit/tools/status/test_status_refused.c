@@ -1,4 +1,4 @@
-/* The verdict of `raftctl status` on a cluster of replica.h that is being upgraded: old members give no status. */
+/* The verdict of `raftctl status` on a cluster of replica.h in which a member gives no status. */
 #include <status_verdict.h>
 
 #include <criterion/criterion.h>
