@@ -70,7 +70,7 @@ static void judge(const struct status_view *first, const struct status_view *vie
     }
     require(!judged.healthy || (judged.led && judged.reachable == judged.members));
     make_page(view, &judged, 0);
-    status_judge_node(first, view, 1, &judged);
+    status_judge_node(view, 1, &judged);
     status_verdict(&judged, "why?", verdict, VERDICT_BYTES);
     require(strchr(verdict, '\n') == NULL && (!judged.healthy || judged.best->node == 1));
     make_page(view, &judged, 1);

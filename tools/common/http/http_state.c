@@ -57,9 +57,7 @@ static const char *fault_of(const struct status_row *best, uint64_t id, const st
     if (status_disk_hangs(row)) {
         return "disk_hangs";
     }
-
-    const bool unhealthy = json_is_false(json_object_get(row->json, "healthy"));
-    return status_string(json_object_get(row->json, "health"), "cause", unhealthy && !unfit ? "not_healthy" : fault);
+    return status_string(json_object_get(row->json, "health"), "cause", fault);
 }
 
 static json_t *member_json(const struct status_row *best, const json_t *member, const struct status_row *row, bool down)

@@ -14,7 +14,7 @@
 
 /* Both are negative, so neither is ever the largest figure. */
 #define SLOW_NONE    (-1.0) /* nothing happened that could be measured */
-#define SLOW_UNKNOWN (-2.0) /* the member has not answered, has restarted, or is too old to measure that */
+#define SLOW_UNKNOWN (-2.0) /* the member has not answered, has restarted, or does not measure that */
 
 /* SLOW_DISPATCH is the wait for a program's own loop. Few programs have one, so it gets no column. */
 enum slow_callback { SLOW_APPLY, SLOW_ACCEPT, SLOW_QUERY, SLOW_LOOK, SLOW_SAVE, SLOW_DISPATCH, SLOW_CALLBACKS };

@@ -141,7 +141,7 @@ static double count_requests(const struct readings *readings, const char *kind)
            read_added(readings, (struct series){"caller_requests_total", .label = refused});
 }
 
-/* Members before 0.8.0 time only `apply`. A call counts when it ends, so it may have begun before the interval. */
+/* A call counts when it ends, so it may have begun before the interval. */
 static void take_callbacks(const struct readings *readings, double seconds, struct slow_member *member)
 {
     double took_s[SLOW_CALLBACKS];

@@ -161,8 +161,7 @@ static void judge_leader(struct status_check *check)
     const uint64_t last = first != NULL ? first->last : leader->last;
     if ((last > commit && leader->commit <= commit) || status_row_blames(leader, "nothing_committed")) {
         const json_t *health = json_object_get(leader->json, "health");
-        const uint64_t since_ms = health != NULL ? status_number(health, "commit_wait_ms")
-                                                 : status_since(json_object_get(leader->json, "since"), "commit_ms");
+        const uint64_t since_ms = status_since(health, "commit_wait_ms");
         /* The leader's own words would repeat the advice for followers that report their disks themselves. */
         const bool quotes = status_row_blames(leader, "nothing_committed") && !some_disk_explains_wait(check->now);
         status_check_add(check, (struct status_cause){

@@ -216,9 +216,9 @@ struct status_judgement {
 /* Compares the servers' first answers with their present ones; both may be the same view. `out` has views of `now`. */
 void status_judge(const struct status_view *first, const struct status_view *now, struct status_judgement *out);
 
-/* The same for one node alone. It is healthy whatever the other members are, as long as it hears a leader. */
-void status_judge_node(const struct status_view *first, const struct status_view *now, uint64_t node,
-                       struct status_judgement *out);
+/* Judges one node alone, by its own report. It is healthy whatever the other members are, as long as it hears a
+ * leader. */
+void status_judge_node(const struct status_view *now, uint64_t node, struct status_judgement *out);
 
 /* Returns whether a cause is about a member that does not answer this client by TCP, although another one hears it. */
 bool status_is_only_missed(const struct status_cause *cause);

@@ -8,15 +8,14 @@
 bool status_judge_version(struct status_check *check, const struct status_row *row)
 {
     const struct status_row *best = status_view_best(check->now);
-    const uint64_t understands = row->understands != 0 ? row->understands : 1;
-    const bool older = best->version > understands;
+    const bool older = row->understands != 0 && best->version > row->understands;
     if (!older && !status_flag(json_object_get(row->json, "versions"), "too_old")) {
         return true;
     }
 
     status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_TOO_OLD,
                                                   .node = row->node,
-                                                  .version = understands,
+                                                  .version = row->understands,
                                                   .cluster_version = older ? best->version : 0,
                                                   .since_ms = STATUS_UNKNOWN_MS});
     return false;

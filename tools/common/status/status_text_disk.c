@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-/* An older node does not say where its remedy begins, so its whole sentence counts as advice. */
+/* The remedy is what follows `fault` in the node's sentence. If it does not begin so, all of it counts as advice. */
 void describe_poisoned(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
     char text[1024];

@@ -44,7 +44,7 @@ Test(status_tcp, a_member_that_the_leader_hears_is_missed_by_this_client_only)
                   "node 1 hears: " WAY);
     cr_assert(!status_is_stable(NULL, &judged) && status_is_stable(&judged, &judged));
     ask(2, (const char *const[]){SAYS(1, 1, 9, HEARD), SAYS(2, 1, 9, HEARD)});
-    status_judge_node(&view, &view, 3, &judged);
+    status_judge_node(&view, 3, &judged);
     cr_assert(status_is_only_missed(&judged.causes[0]));
 }
 

@@ -75,8 +75,9 @@ Test(status_verdict, a_leader_that_commits_nothing_is_not_healthy)
     row("h:2", LOG(2, 1, 9, 9, 9));
     row("h:3", LOG(3, 1, 9, 9, 9));
     look_again();
-    row("h:1", "{\"node\":1,\"term\":5,\"leader\":1,\"commit\":9,\"applied\":9,\"last\":12,\"since\":{\"commit_ms\":"
-               "12345}," MEMBERS "}");
+    row("h:1",
+        "{\"node\":1,\"term\":5,\"leader\":1,\"commit\":9,\"applied\":9,\"last\":12,\"health\":{\"commit_wait_ms\":"
+        "12345}," MEMBERS "}");
     row("h:2", LOG(2, 1, 9, 9, 9));
     row("h:3", LOG(3, 1, 9, 9, 9));
     expect(false, "not healthy: node 1 leads term 5, 3 of 3 reachable; nothing is committed (for 12 s), although "
@@ -631,16 +632,16 @@ Test(status_verdict, names_a_node_that_lacks_the_key_of_another)
            "bb: give it a key file with both keys, and reload or restart it");
     row("h:1", KEYS(1, "\"aa\",\"bb\""));
     row("h:2", KEYS(2, "\"bb\",\"aa\""));
-    row("h:3", NODE(3, "FOLLOWER", 5, 1)); /* an older server does not say */
+    row("h:3", NODE(3, "FOLLOWER", 5, 1)); /* it names no keys */
     expect(true, "healthy: node 1 leads term 5, 3 of 3 reachable");
 }
 
+#define WAS_VOTER ",\"outgoing\":true"
 #define JOINT(id, role3)                                                                                               \
     "{\"node\":" #id ",\"role\":\"candidate\",\"term\":5,\"leader\":0,\"commit\":9,\"joint\":true,"                    \
-    "\"cluster_id\":\"c1\",\"members\":[{\"id\":1,\"address\":\"h:1\",\"role\":\"voter\"" OLD                          \
-    "},{\"id\":2,\"address\":\"h:2\",\"role\":\"voter\"" OLD "},{\"id\":3,\"address\":\"h:3\",\"role\":\"" role3       \
-    "\"" OLD "}]}"
-#define OLD ""
+    "\"cluster_id\":\"c1\",\"members\":[{\"id\":1,\"address\":\"h:1\",\"role\":\"voter\"" WAS_VOTER                    \
+    "},{\"id\":2,\"address\":\"h:2\",\"role\":\"voter\"" WAS_VOTER "},{\"id\":3,\"address\":\"h:3\",\"role\":\"" role3 \
+    "\"" WAS_VOTER "}]}"
 
 /* Node 3 is being removed. The new voters are 1 and 2, and need both. */
 Test(status_verdict, counts_the_old_and_the_new_voters_separately)
@@ -651,8 +652,6 @@ Test(status_verdict, counts_the_old_and_the_new_voters_separately)
     row("h:2", NULL);
     row("h:3", JOINT(3, "outgoing"));
     expect(false, start);
-#undef OLD
-#define OLD ",\"outgoing\":true"
     row("h:1", JOINT(1, "learner")); /* it is being demoted */
     row("h:2", NULL);
     row("h:3", JOINT(3, "learner"));
@@ -756,7 +755,8 @@ Test(status_verdict, quotes_what_a_node_says_about_its_fault)
 
 Test(status_verdict, a_node_may_be_too_old_for_an_unknown_version)
 {
-    expect_of_leader("\"versions\":{\"too_old\":true}", "version 1 of the commands, and the cluster uses a later one");
+    expect_of_leader("\"versions\":{\"understands\":1,\"too_old\":true}",
+                     "version 1 of the commands, and the cluster uses a later one");
 }
 
 #define HEARS_NODE_1(since_ms)                                                                                         \
