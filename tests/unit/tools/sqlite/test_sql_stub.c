@@ -2,12 +2,15 @@
 #include "temp_directory.h"
 
 #include <criterion/criterion.h>
+#include <dgraft/record.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
-Test(sql_stub, names_a_key_with_a_wide_space_by_a_path_with_an_ascii_space)
+static const char key[] = "/x\xe3\x80\x80y/app.key";
+
+Test(sql_stub, quotes_a_key_with_a_wide_space)
 {
-    static const char key[] = "/x\xe3\x80\x80y/app.key";
     static struct cli_stub written;
     char folder[] = "/tmp/dgraft-card-XXXXXX";
     char path[64];
@@ -19,12 +22,37 @@ Test(sql_stub, names_a_key_with_a_wide_space_by_a_path_with_an_ascii_space)
 
     cr_assert(sql_stub_set(&stub, SQL_SETTING_KEY, key, NULL, &why), "%s", why.text);
     cr_assert(sql_stub_write(path, 0600, &stub, &why) && sql_stub_write(path, 0600, &stub, &why), "%s", why.text);
-    cr_assert(cli_stub_read(path, &written) && strchr(written.key_file, ' ') != NULL, "0.7.0 would refuse it");
+    cr_assert(cli_stub_read(path, &written));
+    cr_assert_str_eq(written.key_file, key);
     cr_assert(sql_stub_read(path, &again, &why), "%s", why.text);
     cr_assert_str_eq(sql_stub_text(&again, SQL_SETTING_KEY), key);
 
     sql_stub_clear(&stub);
     sql_stub_clear(&again);
+    temp_directory_remove(folder);
+}
+
+/* Releases 0.8.0 and 0.9.0 wrote such stub files. A link with another name is the user's own. */
+Test(sql_stub, follows_only_a_key_link_that_is_named_after_its_target)
+{
+    char folder[] = "/tmp/dgraft-card-XXXXXX";
+    char path[64];
+    char link[64];
+    struct sql_why why;
+    temp_directory_make(folder);
+    (void)snprintf(path, sizeof path, "%s/app.db", folder);
+
+    for (unsigned error = 0; error < 2; error++) {
+        struct sql_stub stub = {{NULL}};
+        (void)snprintf(link, sizeof link, "%s/dgraft key %08x", folder, dgraft_crc32c(0, key, strlen(key)) ^ error);
+        FILE *file = fopen(path, "w");
+        cr_assert(file != NULL && symlink(key, link) == 0);
+        cr_assert(fprintf(file, "dgraft-sqlite = 1\nkey = \"%s\"\n", link) > 0 && fclose(file) == 0);
+
+        cr_assert(sql_stub_read(path, &stub, &why), "%s", why.text);
+        cr_assert_str_eq(sql_stub_text(&stub, SQL_SETTING_KEY), error == 0 ? key : link);
+        sql_stub_clear(&stub);
+    }
     temp_directory_remove(folder);
 }
 
