@@ -14,7 +14,7 @@ uint32_t dgraft_change_payload_encode(const struct change_payload *change, uint8
     dgraft_put_u32(tail, change->force ? DGRAFT_ADMIN_CHANGE_FORCE << 8 : 0);
     dgraft_put_u32(tail + 4, change->membership_checksum);
     dgraft_put_u64(tail + 8, change->membership);
-    return (uint32_t)(tail - out) + (change->membership != 0 ? DGRAFT_ADMIN_CHANGE_TAIL_BYTES : 0);
+    return (uint32_t)(tail - out) + DGRAFT_ADMIN_CHANGE_TAIL_BYTES;
 }
 
 struct change_payload *dgraft_change_payload_decode(const uint8_t *bytes, size_t size, struct change_payload *out)
@@ -26,6 +26,10 @@ struct change_payload *dgraft_change_payload_decode(const uint8_t *bytes, size_t
     const uint8_t *address = bytes + DGRAFT_ADMIN_CHANGE_HEAD_BYTES;
     const size_t address_bytes = strnlen((const char *)address, size - DGRAFT_ADMIN_CHANGE_HEAD_BYTES);
     const uint8_t *tail = address + address_bytes;
+    if (bytes + size - tail != DGRAFT_ADMIN_CHANGE_TAIL_BYTES) {
+        return NULL;
+    }
+
     const uint32_t kind = dgraft_get_u32(bytes);
     if (address_bytes >= sizeof out->address || kind < DGRAFT_CHANGE_ADD_LEARNER || kind > DGRAFT_CHANGE_MOVE ||
         (kind == DGRAFT_CHANGE_MOVE && address_bytes == 0)) {
@@ -36,10 +40,6 @@ struct change_payload *dgraft_change_payload_decode(const uint8_t *bytes, size_t
                                    .member = dgraft_get_u32(bytes + 4),
                                    .disk_id = dgraft_get_u64(bytes + 8)};
     memcpy(out->address, address, address_bytes);
-    if (bytes + size - tail != DGRAFT_ADMIN_CHANGE_TAIL_BYTES) {
-        return tail == bytes + size ? out : NULL;
-    }
-
     out->force = dgraft_get_u32(tail) == DGRAFT_ADMIN_CHANGE_FORCE << 8;
     out->membership_checksum = dgraft_get_u32(tail + 4);
     out->membership = dgraft_get_u64(tail + 8);
@@ -49,20 +49,18 @@ struct change_payload *dgraft_change_payload_decode(const uint8_t *bytes, size_t
 uint32_t dgraft_transfer_payload_encode(const struct transfer_payload *transfer, uint8_t *out)
 {
     dgraft_put_u32(out, transfer->target);
-    dgraft_put_u32(out + 4, transfer->any_term ? 0 : transfer->transfers);
+    dgraft_put_u32(out + 4, transfer->transfers);
     dgraft_put_u64(out + 8, transfer->term);
-    return transfer->any_term ? DGRAFT_ADMIN_TRANSFER_ANY_BYTES : DGRAFT_ADMIN_TRANSFER_BYTES;
+    return DGRAFT_ADMIN_TRANSFER_BYTES;
 }
 
 struct transfer_payload *dgraft_transfer_payload_decode(const uint8_t *bytes, size_t size, struct transfer_payload *out)
 {
-    const bool any_term = size == DGRAFT_ADMIN_TRANSFER_ANY_BYTES;
-    if (!any_term && size != DGRAFT_ADMIN_TRANSFER_BYTES) {
+    if (size != DGRAFT_ADMIN_TRANSFER_BYTES || dgraft_get_u32(bytes) > DGRAFT_NODE_ID_MAX) {
         return NULL;
     }
-    *out = (struct transfer_payload){dgraft_get_u32(bytes), any_term, dgraft_get_u32(bytes + 4),
-                                     any_term ? 0 : dgraft_get_u64(bytes + 8)};
-    return out->target <= DGRAFT_NODE_ID_MAX && (!any_term || out->transfers == 0) ? out : NULL;
+    *out = (struct transfer_payload){dgraft_get_u32(bytes), dgraft_get_u32(bytes + 4), dgraft_get_u64(bytes + 8)};
+    return out;
 }
 
 uint32_t dgraft_upgrade_payload_encode(const struct upgrade_payload *upgrade, uint8_t *out)

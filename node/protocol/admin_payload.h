@@ -13,14 +13,13 @@ struct change_payload {
     dgraft_node_id member;
     uint64_t disk_id;
     char address[DGRAFT_ADDRESS_TEXT_BYTES];
-    dgraft_index membership; /* 0: the older form, which ends with the address */
+    dgraft_index membership; /* never 0 */
     uint32_t membership_checksum;
     bool force;
 };
 
 struct transfer_payload {
     dgraft_node_id target;
-    bool any_term; /* the older form, which lacks the next two */
     uint32_t transfers;
     dgraft_term term;
 };

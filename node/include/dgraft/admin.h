@@ -27,8 +27,7 @@
  *
  * A request that has already taken effect is answered OK. Any other outdated TRANSFER or CHANGE is REFUSED with an
  * `index` other than 0: fetch the status, and ask again. A SNAPSHOT for another disk id is REFUSED with `index` 0.
- * Older clients omit these fields (SNAPSHOT has no payload, TRANSFER ends with 0 u32 after the node id, CHANGE ends
- * with the address), and their requests are always carried out.
+ * So is any request that omits these fields.
  *
  * The payload of NOT_LEADER is the leader's address as text, if it is known. That of REFUSED is an error message in
  * English, meant for the operator and not for parsing.
@@ -55,19 +54,17 @@ enum dgraft_admin_kind {
     DGRAFT_ADMIN_UPGRADE = 14
 };
 
-#define DGRAFT_ADMIN_SNAPSHOT_BYTES     16u     /* size of a SNAPSHOT request's payload */
-#define DGRAFT_ADMIN_BACKUP_HEAD_BYTES  8u      /* bytes of a BACKUP answer before the file's bytes */
-#define DGRAFT_ADMIN_BACKUP_BYTES_MAX   262144u /* most bytes of the file in one BACKUP answer */
-#define DGRAFT_ADMIN_TRANSFER_BYTES     16u     /* size of a TRANSFER request's payload */
-#define DGRAFT_ADMIN_TRANSFER_ANY_BYTES 8u      /* size of an older client's TRANSFER payload, valid in any term */
-#define DGRAFT_ADMIN_CHANGE_HEAD_BYTES  16u     /* bytes of a CHANGE payload before the address */
-#define DGRAFT_ADMIN_CHANGE_TAIL_BYTES  16u     /* bytes of a CHANGE payload after the address, including the 0 */
-#define DGRAFT_ADMIN_CHANGE_FORCE       1u      /* the flag of CHANGE that sets `force` in struct dgraft_change */
-#define DGRAFT_ADMIN_UPGRADE_BYTES      16u     /* size of an UPGRADE request's payload */
+#define DGRAFT_ADMIN_SNAPSHOT_BYTES    16u     /* size of a SNAPSHOT request's payload */
+#define DGRAFT_ADMIN_BACKUP_HEAD_BYTES 8u      /* bytes of a BACKUP answer before the file's bytes */
+#define DGRAFT_ADMIN_BACKUP_BYTES_MAX  262144u /* most bytes of the file in one BACKUP answer */
+#define DGRAFT_ADMIN_TRANSFER_BYTES    16u     /* size of a TRANSFER request's payload */
+#define DGRAFT_ADMIN_CHANGE_HEAD_BYTES 16u     /* bytes of a CHANGE payload before the address */
+#define DGRAFT_ADMIN_CHANGE_TAIL_BYTES 16u     /* bytes of a CHANGE payload after the address, including the 0 */
+#define DGRAFT_ADMIN_CHANGE_FORCE      1u      /* the flag of CHANGE that sets `force` in struct dgraft_change */
+#define DGRAFT_ADMIN_UPGRADE_BYTES     16u     /* size of an UPGRADE request's payload */
 
 /* As the payload of STATUS, requests only the leader, the members and the fingerprint: a number that tells clusters
- * with the same name and members apart. These fit one datagram in a cluster of the usual size. Versions before 0.3.0
- * answer with the whole status. */
+ * with the same name and members apart. These fit one datagram in a cluster of the usual size. */
 #define DGRAFT_ADMIN_STATUS_BRIEF 1u
 
 struct dgraft_json; /* opaque: a status that is being written */
