@@ -13,7 +13,7 @@ struct report_member {
 
 struct client_report {
     dgraft_node_id leader; /* 0: the server knows none, or has not heard it for seconds */
-    uint64_t fingerprint;  /* of its cluster; 0: unknown, or the server is older than 0.3.0 */
+    uint64_t fingerprint;  /* of its cluster; 0: unknown */
     bool clients_apart;    /* the members' addresses are not for clients */
     unsigned member_count;
     struct report_member members[DGRAFT_NODE_ID_MAX];
