@@ -281,7 +281,7 @@ void dgraft_applier_recall_rebuilt(struct applier *applier, struct rebuilt_state
 void dgraft_applier_stamp_state(struct applier *applier);
 /* At a start: ignores the bookmark. The program may have stored any up to `last`. */
 void dgraft_applier_invalidate_bookmark(struct applier *applier, dgraft_index last);
-/* Writes empty.mark just before the first command. Until then, version 0.3.0 would accept another state, with data. */
+/* Writes empty.mark just before the first command. Until then, a program without `is_empty` could bring data. */
 void dgraft_applier_defer_empty_marker(struct applier *applier);
 /* Notes that the next start need not replace the state. */
 void dgraft_applier_confirm_state(struct applier *applier);
@@ -314,7 +314,7 @@ void dgraft_applier_restart_checkpoints(struct applier *applier);
 void dgraft_applier_check_loaded(struct applier *applier);
 /* Takes the state for wrong from `first` on, until a majority confirms it at `last` or later. */
 void dgraft_applier_mark_state_wrong(struct applier *applier, dgraft_index first, dgraft_index last);
-/* Returns the digest for a snapshot of the current state, if there is one. Version 0.1 ignores it. */
+/* Returns the digest for a snapshot of the current state, if there is one. */
 struct saved_digest dgraft_applier_digest_to_save(struct applier *applier);
 /* Returns whether there is such a digest, without computing it. */
 bool dgraft_applier_saves_digest(const struct applier *applier);

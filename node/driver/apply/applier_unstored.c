@@ -15,7 +15,7 @@
 #define BACKOFF_MIN_NS (100 * NS_PER_MS)
 #define BACKOFF_MAX_NS NS_PER_S
 
-/* A leader of an older version never answers, and is asked this seldom in the end. */
+/* A leader that does not answer is asked this seldom in the end. */
 #define ASK_EVERY_MAX_NS (10 * NS_PER_S)
 
 void dgraft_applier_keep_unstored_batch(struct applier *applier, dgraft_index last)

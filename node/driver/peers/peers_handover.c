@@ -1,6 +1,6 @@
 /* Exchanges handover intents: a follower offers to take over, or a leader that closes asks for offers.
- * driver_leaders.c decides about both. An intent is a bit of an ABOUT that older versions ignore. It is repeated while it
- * holds, so a cluster whose best member leads sends none. */
+ * driver_leaders.c decides about both. An intent is a bit of an ABOUT. It is repeated while it holds, so a cluster
+ * whose best member leads sends none. */
 #include "peers_parts.h"
 
 #define INTENDS_HANDOVER 0x10u /* in `understands` */

@@ -1,8 +1,7 @@
 /* Tells other nodes what they cannot see themselves: that this node cannot store or vote, or has a wrong state;
  * and, as the leader, that it does not hear them, or that they are no members.
  *
- * Notices are bits of an ABOUT that older versions ignore. So they can go to a node whose version is unknown, as that
- * of an unheard follower may be. A notice is repeated while it holds, and a healthy cluster sends none. */
+ * Notices are bits of an ABOUT. A notice is repeated while it holds, and a healthy cluster sends none. */
 #include "peers_parts.h"
 
 /* Values in `understands`. The first three exclude each other. */

@@ -505,8 +505,7 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_driver_session_close(struct dgraft_dri
  * pieces, tag, session and sequence. A cluster begins with version 1, and its version never falls. The result is
  * COMMITTED if the cluster has this version or a later one. It is REFUSED with INVALID unless every member reports,
  * after the request, that it understands the version: `versions` in the status then shows which member has not. Later
- * proposals do not wait for these reports. After the upgrade, a node whose state machine is older halts, and dgraft 0.1
- * refuses the log. */
+ * proposals do not wait for these reports. After the upgrade, a node whose state machine is older halts. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_driver_upgrade(struct dgraft_driver *driver, struct dgraft_proposal *proposal,
                                                          uint32_t version);
 
@@ -673,7 +672,7 @@ struct dgraft_driver_status {
      * was formatted for an initial member although the cluster exists already, so this node does not vote.
      * dgraft_node_format_replacement makes a disk that can. */
     dgraft_node_id remembered_by;
-    uint64_t understood; /* features that every member understands: bits of enum dgraft_understands (frame.h) */
+    uint64_t understood; /* a constant: all bits of enum dgraft_understands (frame.h) */
     uint32_t keys[2];    /* names of the keys (dgraft_key_name): datagrams are sealed with the first; 0: none */
     /* The newest attempt to make a snapshot failed. False again once there is a newer snapshot. */
     bool snapshot_failed;
@@ -692,7 +691,7 @@ struct dgraft_driver_status {
     dgraft_time_ns at_ns; /* when this status was made, by the clock that gives turns their time */
     uint32_t version;     /* the cluster's command version, as far as this node has applied the log */
     /* For each of `members`: the newest command version that it understands; 0: it has not reported that within some
-     * seconds, because it is down or runs dgraft 0.1. */
+     * seconds, because it is down. */
     uint32_t versions[DGRAFT_MEMBERS_MAX];
     uint32_t own_version;       /* the newest command version that this node understands */
     bool too_old;               /* this node has halted because the cluster's command version exceeds own_version */

@@ -38,9 +38,6 @@ enum {
     REPLICA_OBJECTS_CARRIER = 3  /* the request came by UDP, and the member that answers has a carrier */
 };
 
-/* Older versions show this text. It is no longer than the answer to WHO. */
-#define REPLICA_CARRIER_TEXT "it runs over nng"
-
 enum { REPLICA_WHO_BYTES = 8, REPLICA_KNOWN_BYTES = 16 };
 
 /* Checks the addresses for a first start, and that it is not cancelled. Returns false and a sentence if it fails. */

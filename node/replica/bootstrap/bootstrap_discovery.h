@@ -86,7 +86,7 @@ struct discovery {
 };
 
 /* `list` has at least two members, and is retained. `sequence` must be random. A learner sends LEARN instead of
- * JOIN, which would make it a voter under a leader before version 0.3.0. */
+ * JOIN. */
 void dgraft_discovery_init(struct discovery *discovery, enum request_kind kind, const struct dgraft_members *list,
                            dgraft_node_id self, uint64_t sequence);
 

@@ -33,7 +33,7 @@ void dgraft_callers_begin_wait(struct caller_request *request)
 {
     struct caller_waiters *waiters = &request->replica->callers->waiters;
     const struct driver_leadership leadership = dgraft_driver_leadership(request->to.driver);
-    if (request->timeout_ms == 0) { /* a caller of 0.5.0, which then polls */
+    if (request->timeout_ms == 0) { /* the caller cannot wait here, and asks again */
         dgraft_callers_answer_plainly(request, DGRAFT_CLIENT_BUSY);
         return;
     }

@@ -297,7 +297,7 @@ static void send_about(unsigned node, unsigned variant, struct input *input)
     const struct dgraft_frame_header header = header_for(node, DGRAFT_FRAME_ABOUT);
     uint8_t head[DGRAFT_FRAME_HEAD_MAX];
     const uint8_t features = input_byte(input);
-    const struct dgraft_about about = {.understands = features & 7,
+    const struct dgraft_about about = {.understands = (features & 7) << 1 | DGRAFT_UNDERSTANDS_ABOUT,
                                        .instance = features >> 3 & 3,
                                        .birth = features >> 5 & 1,
                                        .knows_store = features >> 6 == 0 ? 0 : SMALL_STORE + (features >> 6),

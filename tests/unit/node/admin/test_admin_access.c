@@ -1,14 +1,17 @@
 /* Who may ask what: the options that turn the answers to raftctl on, and the monitors' key. */
+#include "admin_payload.h"
 #include "harness.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/node.h>
 #include <dgraft/replica.h>
 #include <ftw.h>
+#include <jansson.h>
 #include <kv_frontend.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #define ANSWER_NS  UINT64_C(60000000000)
@@ -52,6 +55,31 @@ static enum client_outcome_state ask(const char *key_file, uint32_t kind, dgraft
     return fate;
 }
 
+/* Asks the only member, which has no `save`, for a snapshot. */
+static void expect_refused_snapshot(void)
+{
+    char why[CLIENT_WHY_BYTES];
+    uint8_t payload[ADMIN_PAYLOAD_BYTES_MAX];
+    struct client_engine *client = NULL;
+    struct client_request request = {.kind = DGRAFT_ADMIN_STATUS, .server = 0};
+    cr_assert_eq(dgraft_client_open(address, NULL, ANSWER_NS, &client, why, sizeof why), DGRAFT_OK, "%s", why);
+    dgraft_client_call(client, &request);
+    json_t *status = json_loadb((const char *)request.outcome.answer, request.outcome.answer_bytes, 0, NULL);
+    const char *disk_id = json_string_value(json_object_get(status, "store"));
+    cr_assert_not_null(disk_id);
+    const uint32_t size = dgraft_snapshot_payload_encode(strtoull(disk_id, NULL, 16), 1, payload);
+    json_decref(status);
+    dgraft_client_clear(&request);
+
+    request =
+        (struct client_request){.kind = DGRAFT_ADMIN_SNAPSHOT, .payload = payload, .payload_bytes = size, .server = 0};
+    dgraft_client_call(client, &request);
+    cr_assert_eq(request.outcome.state, CLIENT_NOT_DONE);
+    cr_assert_not_null(strstr(request.outcome.why, "cannot save"), "%s", request.outcome.why);
+    dgraft_client_clear(&request);
+    dgraft_client_close(client);
+}
+
 static size_t apply_one(void *state, const void *command, size_t size, void *result)
 {
     (void)state, (void)command, (void)size, (void)result;
@@ -74,7 +102,11 @@ Test(access, a_replica_answers_if_it_has_members_or_is_told_to)
         struct dgraft_replica *replica = dgraft_replica_open(&options, why, sizeof why);
         cr_assert_not_null(replica, "%s", why);
         cr_assert_eq(ask(NULL, DGRAFT_ADMIN_STATUS, ANSWER_NS), expected[i], "case %u", i);
-        cr_assert_eq(ask(NULL, DGRAFT_ADMIN_SNAPSHOT, ANSWER_NS), CLIENT_NOT_DONE, "it has no `save`");
+        if (expected[i] == CLIENT_DONE) {
+            expect_refused_snapshot();
+        }
+        cr_assert_eq(ask(NULL, 0x64670003, ANSWER_NS), CLIENT_NOT_DONE, "a reserved kind opens no session");
+        cr_assert_eq(ask(NULL, 0x64670004, ANSWER_NS), CLIENT_NOT_DONE, "a reserved kind submits no command");
         dgraft_replica_close(replica);
     }
 }

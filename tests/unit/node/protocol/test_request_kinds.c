@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#define ROW(prefix, name, number, key, effect, since, payload, answer)                                                 \
-    "| " #name " | " #number " | " #key " | " since " | " payload " | " answer " |\n"
+#define ROW(prefix, name, number, key, effect, payload, answer)                                                        \
+    "| " #name " | " #number " | " #key " | " payload " | " answer " |\n"
 
 Test(request_kinds, stand_in_the_manual_as_they_are)
 {

@@ -23,7 +23,6 @@ static unsigned sent_to_expired;
 static uint8_t last_sent[DGRAFT_FRAME_HEAD_MAX]; /* its last heartbeat, or answer to one */
 static size_t last_sent_bytes;
 static dgraft_node_id last_sent_to;
-static bool as_version_0_1_1;
 static unsigned copies_reported;
 static unsigned reports_lost;
 static unsigned copy_answered; /* replies to pre-votes of node 3 */
@@ -56,15 +55,9 @@ static bool comes_translated(bool reply)
 static void carry(void *context, const struct dgraft_address *from, const struct dgraft_address *to,
                   const uint8_t *bytes, size_t size)
 {
-    uint8_t old[DGRAFT_FRAME_HEAD_MAX];
     struct dgraft_frame frame;
     const bool reply = is_host(to, "nat");
     const bool decoded = dgraft_frame_decode(bytes, size, NULL, 0, &frame) == DGRAFT_ACCEPT;
-    if (decoded && frame.header.type == DGRAFT_FRAME_ABOUT && as_version_0_1_1) {
-        frame.about.instance = 0;
-        size = dgraft_frame_encode_about(&frame.header, &frame.about, old);
-        bytes = old;
-    }
     copy_answered += decoded && frame.header.type == DGRAFT_MESSAGE_PRE_VOTE_REFUSE && id_at(to) == 3;
     if (id_at(to) == moved && reply && !is_host(to, mapping)) {
         sent_to_expired++;
@@ -156,13 +149,6 @@ Test(driver_sources, count_behind_a_stateful_translator)
 Test(driver_sources, count_if_they_alternate)
 {
     translation = TRANSLATION_ALTERNATES;
-    restart_all_in_turn();
-}
-
-Test(driver_sources, of_a_version_without_instances_count)
-{
-    translation = TRANSLATION_ALTERNATES;
-    as_version_0_1_1 = true;
     restart_all_in_turn();
 }
 
