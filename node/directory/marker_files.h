@@ -1,6 +1,6 @@
-/* Small files that describe a directory's data, and that older versions ignore: the program that it belongs to, its
- * cluster's fingerprint, that of the state that a restored initial member began with, and what its snapshot had no
- * place for (docs/log-format.md, "Marker files"). */
+/* Small files that describe a directory's data: the program that it belongs to, its cluster's fingerprint, that of
+ * the state that a restored initial member began with, and what its snapshot had no place for
+ * (docs/log-format.md, "Marker files"). */
 #ifndef DGRAFT_NODE_MARKER_FILES_H
 #define DGRAFT_NODE_MARKER_FILES_H
 

@@ -21,7 +21,6 @@
 #define FILE_BYTES  1024u /* more than any such form of it has */
 #define DELIVERY_MS 10000 /* a pipe may begin to deliver the key this late */
 
-/* Version 0.1 calls every unknown line that begins with "dgraft " a damaged key. The hyphen prevents that. */
 static const struct {
     enum dgraft_key_kind kind;
     char words[WORDS_BYTES + 1];

@@ -1,9 +1,9 @@
 /* Decides which datagrams to peers are sealed with AES-256-GCM: those whose receivers all open it.
  *
- * A peer opens it if its newest datagram says so. Nodes that do not know the cipher say nothing, so a peer that was
- * rolled back to an earlier version is noticed as soon as it sends anything. It may send nothing by itself, because it
- * cannot open what it gets: so a peer that does not answer gets every SEAL_SILENT_MAX-th datagram sealed with
- * XChaCha20-Poly1305, which every version opens. */
+ * A peer opens it if its newest datagram says so. So a peer that was restarted without the cipher, as on another
+ * machine, is noticed as soon as it sends anything. It may send nothing by itself, because it cannot open what it gets:
+ * so a peer that does not answer gets every SEAL_SILENT_MAX-th datagram sealed with XChaCha20-Poly1305, which every
+ * node opens. */
 #ifndef DGRAFT_SEAL_PEERS_H
 #define DGRAFT_SEAL_PEERS_H
 

@@ -119,13 +119,13 @@ struct dgraft_node_options {
      * directory, and a directory that holds another name is refused as FOREIGN (program.h). NULL or empty: any
      * directory is opened. Borrowed for the call. */
     const char *program;
-    /* Accepts commands on any member, and forwards them to the leader, which must run version 0.2 or later. A command
-     * waits while there is no leader, is repeated after a failover, and is answered when this node has applied it.
-     * Commands that are COMMITTED took effect once, in the order in which this node accepted them. One without a
-     * session is put into a session of the node's, which `apply` sees. Sessions of your own are still opened and closed
-     * at the leader. Under an older leader and on a node that has applied its own removal, commands are REFUSED with
-     * NOT_LEADER, and on a node that has halted with DISK; commands that were sent already are UNKNOWN. Each try of a
-     * command gets its own answer. A node that has missed its removal knows no leader, so its commands wait. */
+    /* Accepts commands on any member, and forwards them to the leader. A command waits while there is no leader, is
+     * repeated after a failover, and is answered when this node has applied it. Commands that are COMMITTED took effect
+     * once, in the order in which this node accepted them. One without a session is put into a session of the node's,
+     * which `apply` sees. Sessions of your own are still opened and closed at the leader. On a node that has applied
+     * its own removal, commands are REFUSED with NOT_LEADER, and on a node that has halted with DISK; commands that
+     * were sent already are UNKNOWN. Each try of a command gets its own answer. A node that has missed its removal
+     * knows no leader, so its commands wait. */
     bool forward;
     /* Answers raftctl (admin.h). The request kinds 4 to 7 and 12 to 14 then no longer reach `requests`. Any client may
      * then change the members and download the state. If the cluster has a key, a client needs the clients' key for

@@ -66,7 +66,7 @@ struct dgraft_replica_member {
     bool votes;  /* false for a learner, and while a new member catches up */
     bool silent; /* this member has not heard it for five seconds, or four election timeouts if that is longer */
     char address[DGRAFT_REPLICA_ADDRESS_BYTES];
-    unsigned version; /* the newest that it understands; 0: unknown, because it is down or runs dgraft 0.1 */
+    unsigned version; /* the newest that it understands; 0: unknown, because it is down */
 };
 
 struct dgraft_replica_status {
@@ -110,7 +110,7 @@ unsigned dgraft_replica_save_version(const struct dgraft_replica_writer *writer)
  * These calls work on any member. Like dgraft_replica_submit they wait for `timeout_ms` at most (0: 10,000), return
  * when the replica closes, and are refused in your functions. `result` may be NULL; only its `why` is changed. After
  * UNKNOWN, make the same call again on the same replica: it is a retry, and continues the earlier one. The calls that
- * change the members, the leader or the command version need a majority, and a leader that runs dgraft 0.2.0 or later.
+ * change the members, the leader or the command version need a majority.
  *
  * DONE means that the requested change was in effect at some time during the call, and that this member's status has
  * shown it. NOT_DONE means that neither this call nor the earlier one that it retries will take effect from now on. A
@@ -130,7 +130,7 @@ enum dgraft_replica_end dgraft_replica_add_member(struct dgraft_replica *replica
 
 /* Removes a member, which may be down, the leader, or this one. This is refused if the remaining members that answer
  * would not be a majority. A removed member stays removed until it is added again, even if the option `members` still
- * lists it. CHANGELOG.md has the exceptions for older dgraft versions. */
+ * lists it. */
 enum dgraft_replica_end dgraft_replica_remove_member(struct dgraft_replica *replica, unsigned id,
                                                      struct dgraft_replica_result *result, unsigned timeout_ms);
 
@@ -149,8 +149,8 @@ enum dgraft_replica_end dgraft_replica_transfer(struct dgraft_replica *replica, 
  * refused unless every member answers during the call, and has at least this `version` in its options. Returns DONE if
  * the cluster has this version or a later one.
  *
- * From then on, a program with a lower `version` halts before it would apply a newer command, and dgraft 0.1 refuses
- * the directories. docs/embedding.md has the steps for changing a program's commands. */
+ * From then on, a program with a lower `version` halts before it would apply a newer command. docs/embedding.md has the
+ * steps for changing a program's commands. */
 enum dgraft_replica_end dgraft_replica_upgrade(struct dgraft_replica *replica, unsigned version,
                                                struct dgraft_replica_result *result, unsigned timeout_ms);
 

@@ -56,9 +56,8 @@ struct dgraft_restore {
      * _load_to filled `machine`, and its result has this `origin`, the digest of the loaded snapshot is used, unless
      * commands were applied after that snapshot or its command version is not `version`. */
     uint64_t digest;
-    /* The `end` of struct dgraft_stored_state: the new cluster continues indexes, terms and log time after it. Versions
-     * before 0.3.0 refuse such a directory. All zero: the new cluster counts from the beginning, and dgraft_restore
-     * returns OK with a warning in `why`. */
+    /* The `end` of struct dgraft_stored_state: the new cluster continues indexes, terms and log time after it. All
+     * zero: the new cluster counts from the beginning, and dgraft_restore returns OK with a warning in `why`. */
     struct dgraft_log_point continues;
     /* The new log begins this many indexes after `continues`, in case the old cluster wrote entries that the files
      * lack. Requires `continues`, and the resulting index may be at most 10^15. */

@@ -80,8 +80,7 @@ struct dgraft_snapshot_header {
     uint64_t file_bytes; /* current size of the file */
 };
 
-/* As `chunk_bytes` of struct dgraft_snapshot_header, marks a snapshot or backup whose state may have diverged. Versions
- * before 0.4.0 ignore it. */
+/* As `chunk_bytes` of struct dgraft_snapshot_header, marks a snapshot or backup whose state may have diverged. */
 #define DGRAFT_SNAPSHOT_SUSPECT UINT32_MAX
 
 /* The header of a batch: records that were written with one sync. A batch truncates the log after `keep`, and then

@@ -211,7 +211,7 @@ struct dgraft_storage_write {
     /* Descriptors of the records, `count` of them, borrowed for the call of dgraft_storage_prepare. */
     const struct dgraft_entry *entries;
     /* Set with `state` when a directory is restored: the last index that the new cluster takes over from the old one.
-     * Versions before 0.3.0 then refuse the directory. 0: no change. */
+     * 0: no change. */
     dgraft_index inherited;
 };
 
@@ -219,7 +219,7 @@ struct dgraft_storage_write {
  * fingerprint becomes durable with the next write to the log. */
 void dgraft_storage_keep_birth(struct dgraft_storage *storage, uint64_t birth);
 
-/* Makes the next write, and all later ones, save `state` in a format that dgraft 0.1 refuses as too new. Returns
+/* Makes the next write, and all later ones, save `state` in the format of a cluster that was upgraded. Returns
  * whether such a save is durable already. Call this function before publishing a snapshot of a cluster whose command
  * version was raised. A write with an UPGRADE entry has the same effect. */
 bool dgraft_storage_note_upgrade(struct dgraft_storage *storage);

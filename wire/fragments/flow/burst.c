@@ -39,8 +39,7 @@ size_t dgraft_burst_full_bytes(const struct dgraft_transport *transport)
     return count * (datagram - DGRAFT_FRAGMENT_HEADER_BYTES);
 }
 
-/* All bursts share the stream of the empty address, which no lane has. So their acknowledgements, which versions before
- * 0.7 send, are ignored. */
+/* All bursts share the stream of the empty address, which no lane has. So an acknowledgement of one is ignored. */
 static uint64_t burst_stream(const struct dgraft_fragments *fragments)
 {
     return dgraft_fragments_stream_to(fragments, &(struct dgraft_address){.size = 0});

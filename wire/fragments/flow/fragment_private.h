@@ -11,9 +11,9 @@ void dgraft_fragments_withdraw(struct dgraft_fragments *fragments, const struct 
 /* Between a client and a member, a *wide* lane has up to WIDE_MESSAGES_MAX messages under way, if they total no more
  * than WIDE_BYTES_MAX. Otherwise it has `incoming_per_source`, as any lane.
  *
- * An older receiver would drop acknowledged pieces to make room for a fifth message. So a lane is wide only while the
- * acknowledgements of whole messages say that the receiver keeps so many: they then carry one word without any bit,
- * which older senders ignore. The receiver may be replaced at any time, so a silence ends that. */
+ * A receiver without wide lanes would drop acknowledged pieces to make room for a fifth message. So a lane is wide only
+ * while the acknowledgements of whole messages say that the receiver keeps so many: they then carry one word without
+ * any bit. The receiver may be replaced at any time, so a silence ends that. */
 #define WIDE_MESSAGES_MAX 64u
 #define WIDE_BYTES_MAX    (256u * 1024)
 

@@ -25,7 +25,7 @@ extern "C" {
 
 /* Space for an address as text: a host name of 255 characters, a port and the terminating zero. */
 #define DGRAFT_ADDRESS_TEXT_BYTES 264u
-/* Space for the longest address that nodes of every version can read: 63 characters and the terminating zero. */
+/* Space for the longest address in version 1 of a membership's payload: 63 characters and the terminating zero. */
 #define DGRAFT_ADDRESS_SHORT_BYTES 64u
 /* Size of the largest payload of a MEMBERSHIP entry. */
 #define DGRAFT_MEMBERSHIP_BYTES_MAX (8u + DGRAFT_MEMBERS_MAX * (24u + DGRAFT_ADDRESS_TEXT_BYTES))

@@ -12,8 +12,7 @@
  *
  * Hearing a peer on the connection that it has dialed says nothing about the other one, which a firewall may have
  * forgotten, or which may lead to another node by now. So each node sends a beacon over each connection once a second
- * (sender_beacon.c). A dialed connection on which the peer stays silent is replaced. Nodes before 0.9.0 have a single
- * socket, and send everything over all connections. */
+ * (sender_beacon.c). A dialed connection on which the peer stays silent is replaced. */
 #ifndef DGRAFT_BUS_LINKS_H
 #define DGRAFT_BUS_LINKS_H
 

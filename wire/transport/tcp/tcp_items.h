@@ -6,8 +6,8 @@
  *        6      2  0, or the member to or from which it is relayed; with length 0, that member is unreachable
  *        8      -  the datagram, and zeros up to a multiple of 8
  *
- * Version 0.6 ends a link at an item that names a member. So a client sends those only after the *offer*, a datagram
- * that clients of 0.6 ignore. */
+ * A client sends items that name a member only after the *offer*, a datagram by which the server says that it
+ * relays. */
 #ifndef DGRAFT_TCP_ITEMS_H
 #define DGRAFT_TCP_ITEMS_H
 

@@ -11,8 +11,7 @@
  *        8      8  sequence, from 1 on
  *       16      -  the command
  *
- * UPGRADE concerns no session: it raises the version of the cluster's commands. It is an act of this entry because
- * version 0.1 refuses unknown acts, and would pass an unknown command to its program. */
+ * UPGRADE concerns no session: it raises the version of the cluster's commands. */
 #ifndef DGRAFT_SESSION_ENTRY_H
 #define DGRAFT_SESSION_ENTRY_H
 
@@ -62,8 +61,8 @@ void dgraft_session_head_encode(const struct dgraft_session_head *head, uint8_t 
 enum dgraft_refusal dgraft_session_head_decode(const uint8_t *payload, size_t size, struct dgraft_session_head *out);
 
 /* The number of sequences in a block. A session's token (driver.h) can travel in the sequences of its requests, so that
- * a protocol needs no field for it and older servers can ignore it. Each session uses one block, and the block's number
- * is the token. A client begins at a random block, and moves to the next one whenever it opens a session. */
+ * a protocol needs no field for it. Each session uses one block, and the block's number is the token. A client
+ * begins at a random block, and moves to the next one whenever it opens a session. */
 #define DGRAFT_SESSION_BLOCK UINT64_C(1000000)
 /* The lowest sequence that carries a session token of its own. Clients that count from 1 stay below it, and share the
  * token 1. */
