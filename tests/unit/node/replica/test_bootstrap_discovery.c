@@ -177,13 +177,13 @@ Test(joining, names_the_objection_of_the_leader_until_it_is_accepted)
     cr_assert_eq(discovery.accepted_by, 17);
 }
 
-Test(joining, a_learner_sends_a_request_that_older_leaders_refuse)
+Test(joining, a_learner_sends_a_request_of_its_own)
 {
     (void)cluster_of("1=127.0.0.1:7001/learner,2=127.0.0.2:7001", &list);
     dgraft_discovery_init(&discovery, REPLICA_JOIN, &list, 1, SEQUENCE);
     cr_assert_eq(discovery.kind, REPLICA_LEARN);
-    text(2, REPLICA_LEARN, DGRAFT_CLIENT_REFUSED, "unknown");
-    must_say("upgrade");
+    text(2, REPLICA_LEARN, DGRAFT_CLIENT_REFUSED, "the server's reason");
+    must_say("the server's reason");
     text(2, REPLICA_LEARN, DGRAFT_CLIENT_OK, "");
     cr_assert_eq(discovery.outcome, DISCOVERY_ACCEPTED);
 }
