@@ -118,9 +118,13 @@ expect 1 timeout "$patience" "$raftd" n1 --key callers.key
 says err 'key of callers'
 start 1 --key cluster.key
 healthy --key monitor.key
-for command in 'put key value' 'get key' snapshot 'member remove 1' 'backup stolen'; do
+
+# Each command ends with the server's reason, and raftctl adds no guess of its own.
+for command in 'put key value' 'get key' 'get --local key' list snapshot transfer 'member remove 1' \
+    "member move 1=$(at 2)" 'backup stolen'; do
     # shellcheck disable=SC2086 # the command has several words
     until_fails 'only status and metrics' "$raftctl" $command --key monitor.key
+    ! grep -E 'older|too old|version|may have been made' err || die "$command: a refusal is taken for something else"
 done
 until_fails "use the callers' key" "$raftctl" submit command --key monitor.key
 echo ok
