@@ -4,8 +4,7 @@
 #
 # clang prints all declarations in one form, whatever the headers' layout is. Its versions differ in where they print
 # attributes, so it is not shown any; in the spelling of bool; and in (void) for (). Left out are alignments and the
-# sizes of arrays, which may grow, and fields called `reserved`, which get their names when they are used. So is
-# `cause` in the result of a call: it fills padding of version 0.5.0, and moves no other field.
+# sizes of arrays, which may grow, and fields called `reserved`, which get their names when they are used.
 set -euo pipefail
 cd "$1"
 export LC_ALL=C
@@ -27,7 +26,6 @@ clang "${options[@]}" -fsyntax-only -Xclang -ast-print "$all" |
     kind == "enum" { print "enumerator " $0 }
     kind == "struct" && /^union \{$/ { name = name " union"; next }
     kind == "struct" && /^\} / { sub(/ union$/, "", name); place++; next }
-    kind == "struct" && name == "dgraft_replica_result" && $0 == "uint8_t cause" { next }
     kind == "struct" && !/ reserved(\[\])?$/ { print "field " name (name ~ / union$/ ? " " : " " ++place " ") $0; next }
     kind == "struct" { place++ }
     /^typedef .*dgraft_/ { sub(/;$/, ""); sub(/^typedef/, "type"); print }

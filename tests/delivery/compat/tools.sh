@@ -4,6 +4,7 @@
 # with another raftd to ask, only what both have a part in.
 #
 # The fields are those seen while three nodes work, and while one is damaged and alone.
+# shellcheck disable=SC2094 # each output file has the name of its command
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=tests/system/cluster/fixed_addresses.sh
@@ -28,7 +29,7 @@ fields() {
 
 for command in raftd raftctl\ {format,inspect,verify,put,get,list,delete,load,status,member,snapshot,backup,transfer,key,replay,decode,log,serve,upgrade} \
     raftctl\ {restore,submit,query,member\ {list,add,remove,move,promote,demote}}; do
-    if $command --help >/dev/null 2>&1; then options "$command"; fi # an earlier release has fewer commands
+    options "$command"
 done | sort -u
 
 fetch() { # PORT PATH
@@ -100,10 +101,6 @@ raftd --nonsense n1
 raftd missing
 raftd n1
 raftd --version
-END
-# Since 0.2.0.
-if raftctl upgrade --help >/dev/null 2>&1 && "$servers/raftctl" upgrade --help >/dev/null 2>&1; then
-    DGRAFT_SERVERS=127.83.0.1:7001 exits <<'END'
 raftctl put early value --if-absent
 raftctl upgrade 99
 raftctl upgrade nonsense
@@ -125,11 +122,6 @@ raftctl log missing
 raftctl log
 raftctl serve
 raftd --config missing
-END
-fi
-# Since 0.3.0.
-if raftctl restore --help >/dev/null 2>&1 && "$servers/raftctl" restore --help >/dev/null 2>&1; then
-    DGRAFT_SERVERS=127.83.0.1:7001 exits <<'END'
 raftctl restore again --from cluster.backup --cluster again --node 1 --members 1=127.83.0.9:7001 --skip 1000
 raftctl restore again --from cluster.backup --cluster again --node 1 --members 1=127.83.0.9:7001
 raftctl restore other --from format.out --cluster again --node 1 --members 1=127.83.0.9:7001
@@ -139,15 +131,13 @@ raftctl get missing --default value
 raftctl backup - >piped.backup
 raftctl inspect - <piped.backup
 END
-    if [ $# -eq 1 ]; then
-        for command in 'member list' snapshot 'backup json.backup'; do
-            DGRAFT_SERVERS=127.83.0.1:7001 raftctl $command --json --timeout 60 | fields "${command%% *}" | grep -v ' servers\.\[\]\.why ' | sort -u
-        done
-    fi
+if [ $# -eq 1 ]; then
+    for command in 'member list' snapshot 'backup json.backup'; do
+        # shellcheck disable=SC2086 # it has several words
+        DGRAFT_SERVERS=127.83.0.1:7001 raftctl $command --json --timeout 60 | fields "${command%% *}" | grep -v ' servers\.\[\]\.why ' | sort -u
+    done
 fi
-# Since 0.5.0.
-if raftctl submit --help >/dev/null 2>&1 && "$servers/raftctl" submit --help >/dev/null 2>&1; then
-    DGRAFT_SERVERS=127.83.0.1:7001 exits <<'END'
+DGRAFT_SERVERS=127.83.0.1:7001 exits <<'END'
 raftctl key callers cluster.key callers.key
 raftctl key callers cluster.key callers.key
 raftctl get lock --local --default value
@@ -157,7 +147,6 @@ raftctl submit one two
 raftctl submit command --retry nonsense
 raftctl query one two
 END
-fi
 stop TERM 1
 if [ $# -eq 1 ]; then
     raftctl log n1 --json | fields log | sort -u
@@ -165,7 +154,8 @@ if [ $# -eq 1 ]; then
     start_version 1 "$servers" --http 127.0.0.1:7080
     patiently raftctl put key value
     metrics 7080 | sort -u
-    ! fetch 7080 live >/dev/null 2>&1 || echo 'http /live'
+    fetch 7080 live >/dev/null
+    echo 'http /live'
     stop TERM 1
 fi
 rm -rf n? flight?
@@ -183,7 +173,7 @@ if [ $# -eq 2 ]; then
     fields status <status | sort -u
     exit
 fi
-{ raftctl list --json && raftctl list --json --sizes; } >"list" 2>/dev/null || true
+{ raftctl list --json --timeout 60 && raftctl list --json --sizes --timeout 60; } >list
 stop TERM 1 2 3
 # A byte in the middle of node 1's log changes; node 1 alone cannot repair it.
 read -r file offset < <(raftctl inspect --json n1 | jq -r 'select(.type == "record" and .kind == "COMMAND") | "\(.path) \(.offset)"' | tail -n 1)
