@@ -40,15 +40,13 @@ dgraft_add_script(sim/twice ci 5 tests/protocol/sim/twice $<TARGET_FILE:dgraft_s
 dgraft_add_script(python ci 150 tests/delivery/python/run ${build} NEEDS dgraft_shared raftd raftctl)
 dgraft_add_test(system/relays SCRIPT TIER ci COMMAND tests/system/callers/relays.py ${build} OnePort
     NEEDS dgraft_shared raftd raftctl PROPERTIES COST 15)
-dgraft_add_script(compat/last ci 200 tests/delivery/compat/run --last --build ${build}
+dgraft_add_script(compat ci 200 tests/delivery/compat/run --build ${build}
     NEEDS ${installed} PROPERTIES PROCESSORS 2 TIMEOUT ${DGRAFT_LONG_HANG_SECONDS})
 
 dgraft_add_script(campaign search 300 ${with_seed} tests/protocol/sim/campaign $<TARGET_FILE:dgraft_sim>)
 dgraft_add_script(explore search 200 tests/protocol/explore/run ${raftctl})
 dgraft_add_script(mutants/drawn search 100 tests/mutants/drawn NEEDS dgraft_sim)
 
-dgraft_add_script(compat/older deliver 600 tests/delivery/compat/run --older --draw --build ${build}
-    NEEDS ${installed} PROPERTIES PROCESSORS 3)
 dgraft_add_script(install deliver 100 tests/delivery/install/run.sh ${build} NEEDS ${installed})
 dgraft_add_script(install/link_it deliver 60 ${gently} tests/delivery/install/link_it)
 dgraft_add_script(embed deliver 200 ${gently} tests/delivery/embed/run)

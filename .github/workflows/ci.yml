@@ -22,7 +22,7 @@ jobs:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # the tests of compatibility build earlier releases from the history
+          fetch-depth: 0 # the tests of compatibility build the last release from the history
           persist-credentials: false
       - run: .ci/run
   full:

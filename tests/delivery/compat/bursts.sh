@@ -1,7 +1,7 @@
 #!/bin/bash
 # bursts.sh RELEASE TODAY: a follower of the release takes today's bursts, and then leads with the same values. The
 # cluster has two members, so nothing is committed without it. extension.sh forwards bursts to a leader of the release.
-# If the release sends bursts, too, today's follower must take them.
+# Today's follower takes the release's bursts, too.
 #
 # RELEASE and TODAY are folders that dgraft was installed into.
 set -euo pipefail
@@ -54,7 +54,7 @@ check_at() { # LEADER
 mkdir values
 patiently put_in_bursts 2
 check_at 1
-if grep -rq bursts_sent "$release/include"; then patiently put_in_bursts 1; else patiently put_through 1; fi
+patiently put_in_bursts 1
 check_at 2
-stop TERM 1 2
-echo "a follower of the release takes bursts"
+check_and_stop TERM 1 2
+echo "followers of both versions take bursts"

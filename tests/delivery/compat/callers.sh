@@ -1,6 +1,5 @@
 #!/bin/bash
-# callers.sh RELEASE TODAY: runs a scene of tests/system/callers with one member of a release. That is Mixed if the
-# release has no callers, and otherwise Versions, which also has a caller of the release.
+# callers.sh RELEASE TODAY: runs the scene Versions of tests/system/callers, with members and callers of the release.
 #
 # RELEASE and TODAY are folders that dgraft was installed into.
 set -euo pipefail
@@ -11,18 +10,13 @@ source "$here/common.sh"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-build_program() { # PREFIX SOURCE PROGRAM [OPTION...]
-    gcc -std=c11 -D_GNU_SOURCE -I"$1/include" -I"$here/../../support" "${@:4}" -c "$callers/$2.c" -o "$work/program.o"
+build_program() { # PREFIX SOURCE PROGRAM
+    gcc -std=c11 -D_GNU_SOURCE -I"$1/include" -I"$here/../../support" -c "$callers/$2.c" -o "$work/program.o"
     link_with "$1" "$work/program.o" "$work/$3"
 }
 
 build_program "$2" caller_service caller_service
 build_program "$2" caller_client caller_client
-if [ -e "$1/include/dgraft/caller.h" ]; then
-    build_program "$1" caller_service old_service
-    build_program "$1" caller_client old_client
-    "$callers/scenes.py" "$work" --old "$work/old_service" --old-client "$work/old_client" Versions
-else
-    build_program "$1" caller_service old_service -DBEFORE_CALLERS
-    "$callers/scenes.py" "$work" --old "$work/old_service" Mixed
-fi
+build_program "$1" caller_service old_service
+build_program "$1" caller_client old_client
+"$callers/scenes.py" "$work" --old "$work/old_service" --old-client "$work/old_client" Versions

@@ -4,9 +4,11 @@
 # With the MTU of a real network, members send bursts.
 [ "${DGRAFT_NODES:-}" != apart ] || ip link set lo mtu 1500
 
+listens_by='' # the scheme of raftd's addresses, such as udp+tcp://
+
 # start_version N BIN [OPTION...]: as `start`, with the raftd in BIN.
 start_version() {
-    raftd=$2/raftd start "$1" --listen "$(at "$1")" "${@:3}"
+    raftd=$2/raftd start "$1" --listen "$listens_by$(at "$1")" "${@:3}"
 }
 
 # found COUNT BIN [OPTION...]: a new cluster; each node keeps a flight record.
@@ -24,28 +26,31 @@ settled() {
         jq -e '[.servers[].status] | all(.joint | not) and all(.members | all(.role == "voter"))' settled
 }
 
-# go_back N BIN [OPTION...]: starts the raftd of a release in place of a stopped node, with a new directory.
+# replace_disk N BIN [OPTION...]: starts the raftd in BIN in place of a stopped node, with a new directory.
 # shellcheck disable=SC2154 # harness.sh has `pids`
-go_back() {
+replace_disk() {
     rm -r "n$1"
     patiently "$2/raftctl" format "n$1" --node "$1" --replace "$(servers "${!pids[@]}")"
     start_version "$@"
 }
 
-# list_contents PATH...: prints all names there, and the checksums of the files.
-list_contents() {
-    { find "$@" && find "$@" -type f -exec cksum {} +; } | sort
+# fetch_statuses N...: these members answer. Their statuses are left in `statuses`.
+fetch_statuses() {
+    raftctl status --json --servers "$(servers "$@")" >"${work:?}/statuses" || true
+    jq -ne --arg nodes "$*" 'input | ($nodes / " " | map(tonumber)) - [.servers[].status.node] == []' "$work/statuses"
 }
 
-# is_too_new COMMAND...: it fails, and says that a newer version has written its files. Its output is left in `said`.
-is_too_new() {
-    ! timeout 60 "$@" >said 2>&1 || die "$* succeeds: $(cat said)"
-    grep -q 'newer version' said || die "$* does not call the files too new: $(cat said)"
+# refuse_nothing N...: these members have refused no frame since they started.
+refuse_nothing() {
+    patiently fetch_statuses "$@"
+    ! jq -c '.servers[].status | select(. != null and .refused != {}) | {node, refused, refused_from}' "$work/statuses" |
+        grep . >&2 || die 'these members have refused frames'
 }
 
-# delivery_tests RELEASE: prints the folder of its tests of the libraries and packages, which 0.4.0 has moved.
-delivery_tests() {
-    if [ -d "$1/tree/tests/delivery" ]; then echo "$1/tree/tests/delivery"; else echo "$1/tree/tests"; fi
+# check_and_stop SIGNAL N...: as `stop`, after a check of the counts of refused frames, which end with the process.
+check_and_stop() {
+    refuse_nothing "${@:2}"
+    stop "$@"
 }
 
 # compile PREFIX SOURCE OBJECT: with the headers of the dgraft that is installed in PREFIX. A struct may have got more fields

@@ -1,10 +1,9 @@
 #!/bin/bash
-# crowded.sh RELEASE TODAY: the release opens both kinds of snapshot that today's nodes make of a full session table. It
-# receives one for which room was made. One that was made without a majority is soon replaced, so it is copied into the
-# release's directory. From 0.3.0 on, the release makes one of the second kind, too, with an `extras.mark`, and today's
-# program opens that.
+# crowded.sh RELEASE TODAY: each version opens the other's snapshot of a full session table. The release receives one
+# for which today's leader has made room. Then it makes one without a majority, with an `extras.mark`, and today's program
+# opens that.
 #
-# RELEASE and TODAY are folders that dgraft was installed into. RELEASE has its version as its name.
+# RELEASE and TODAY are folders that dgraft was installed into.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=tests/system/cluster/fixed_addresses.sh
@@ -29,21 +28,18 @@ saves_alone() {
     stop TERM "$1"
 }
 
-# receives_snapshot: node 2 goes back, and gets the snapshot of node 1, unless an election comes in between.
+# receives_snapshot: node 2 gets a new disk, and then the snapshot of node 1, unless an election comes in between.
 receives_snapshot() {
     patiently raftctl transfer 1
     stop TERM 2
-    go_back 2 "$old"
+    replace_disk 2 "$old"
     patiently settled "$today/bin"
     compgen -G 'n2/snapshot-*'
 }
 
-third=$old
-[ "${1##*/}" != 0.2.0 ] || third=$today/bin
 found 3 "$old"
-stop TERM 1 3
+stop TERM 1
 start_version 1 "$today/bin" --snapshot-tail 1
-start_version 3 "$third"
 head -c 1000000 /dev/zero >large
 for _ in {1..10}; do patiently raftctl put large @large; done # a segment holds 8 MiB
 ./fill "$DGRAFT_SERVERS" 4100 || die 'the table cannot be filled'
@@ -56,23 +52,13 @@ patiently has_sessions 2 4095
 
 ./fill "$DGRAFT_SERVERS" 2 || die 'the table cannot be filled again'
 for node in 2 3; do patiently has_sessions $node 4096; done
-stop KILL 1
+check_and_stop KILL 1
 kill -STOP "${pids[3]}"
 stop TERM 2
-cp -a n2 unchanged
-start_version 2 "$today/bin"
-patiently has_sessions 2 4096
-saves_alone 2
-rm unchanged/snapshot-*
-cp n2/snapshot-* n2/extras.mark unchanged
-rm -r n2 && mv unchanged n2
 kill -CONT "${pids[3]}"
 saves_alone 3
 
-# Each is opened alone, because a majority may close a session to make room.
-start_version 2 "$old"
-patiently has_sessions 2 4096
-stop TERM 2
+# It is opened alone, because a majority may close a session to make room.
 start_version 3 "$today/bin"
 patiently has_sessions 3 4096
 start_version 1 "$today/bin"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # disk.sh RELEASE TODAY: programs with a state on a disk, in C and Python, go on with today's shared library from data that
 # they wrote with the release's. The one in C is built once, with the release. The one in Python runs with the release's
-# package and with today's. The release refuses today's directories unchanged, but restores their saved states.
+# package and with today's.
 #
 # RELEASE and TODAY are folders that dgraft was installed into.
 set -euo pipefail
@@ -52,21 +52,7 @@ takes_over() {
     rm -r data data.db
 }
 
-# is_refused FIRST SECOND: the second program leaves alone what the first has left.
-is_refused() {
-    "$1" add add save add die
-    list_contents data data.db >before
-    ! "$2" report >said 2>&1 || { echo "$2 opens the directory of $1" && exit 1; }
-    grep -q 'newer version' said || { cat said && exit 1; }
-    list_contents data data.db | diff before -
-    rm -rf newer data.db && mv data newer
-}
-
 takes_over c_old c_new
 takes_over python_old python_new_library
 takes_over python_old python_new
-is_refused python_new python_old
-is_refused c_new c_old
-SOURCE=$(compgen -G 'newer/snapshot-*') c_old restore 2>said || { cat said && exit 1; }
-[[ $(c_old add report) == 'count 3 '* ]] || { echo 'the saved state is not restored' && exit 1; }
-echo 'states on a disk go on from their bookmarks, in C and Python, and go back by a restore'
+echo 'states on a disk go on from their bookmarks, in C and Python'

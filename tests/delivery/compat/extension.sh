@@ -1,9 +1,9 @@
 #!/bin/bash
-# extension.sh RELEASE TODAY: three members of a replicated SQLite database are upgraded one by one under load, and go back.
+# extension.sh RELEASE TODAY: three members of a replicated SQLite database are upgraded one by one under load.
 # Member 1 is `dgraft-sqlite serve`, and the others are programs that write. Members 1 and 2 each have a guest of either
-# version, which keeps its connection until its member goes back. In between, member 3 twice fetches the database from a
+# version, which keeps its connection. In between, member 3 twice fetches the database from a
 # leader of the other version. In the end the members are equal, and have every confirmed row, and none that was
-# refused.
+# refused. No member refuses a frame.
 #
 # RELEASE and TODAY are folders that dgraft was installed into.
 set -euo pipefail
@@ -55,7 +55,7 @@ all_write() {
 }
 
 restart() { # SIGNAL N PREFIX
-    stop "$1" "$2"
+    check_and_stop "$1" "$2"
     start_member "$2" "$3"
     all_write
     patiently raftctl status
@@ -67,18 +67,6 @@ start_guests() {
     start_writer $((2 * $1 + 3)) "$new" "m$1" guest=1
 }
 
-# retreat SIGNAL N: the member gets the release, and a new directory, which its guests must open again.
-retreat() {
-    stop TERM $((2 * $2 + 2)) $((2 * $2 + 3))
-    stop "$1" "$2"
-    rm -r "m$2.dgraft"
-    start_member "$2" "$old" lost
-    patiently sql "$old" "m$2?guest=1" 'SELECT count FROM total'
-    start_guests "$2"
-    all_write
-    patiently settled "$new/bin"
-}
-
 # refill PREFIX LEADER: member 3 loses its data. The log of an import begins after a snapshot, so it is sent one.
 refill() {
     local before
@@ -86,7 +74,7 @@ refill() {
     before=$(compgen -G "m$2.dgraft/raft/snapshot-*")
     patiently raftctl snapshot --servers "$(at "$2")"
     patiently test ! -e "$before"
-    stop TERM 3
+    check_and_stop TERM 3
     rm -r m3.dgraft
     start_member 3 "$1" lost
     all_write
@@ -108,10 +96,9 @@ refill "$old" 1
 restart TERM 3 "$new"
 refill "$new" 2
 restart TERM 2 "$new"
-retreat KILL 1
-retreat TERM 2
+refuse_nothing 1 2 3
 stop TERM "${guests[@]}" 2 3
-serve_sqlite 2 "$old"
+serve_sqlite 2 "$new"
 serve_sqlite 3 "$new"
 
 for node in 1 2 3; do

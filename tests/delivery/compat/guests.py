@@ -1,7 +1,7 @@
 #!/usr/bin/python3 -B
-"""guests.py MEMBER GUEST takes-over|waits: this process, with the SQLite extension that is installed in GUEST, makes
+"""guests.py MEMBER GUEST: this process, with the SQLite extension that is installed in GUEST, makes
 every kind of call as a guest of the `dgraft-sqlite serve` that is installed in MEMBER. When that ends, it becomes the
-member. If the directory is too new for it, its statements fail instead, until the member is back."""
+member."""
 import contextlib
 import json
 import os
@@ -74,9 +74,9 @@ def check_crash(database, member):
     database.rollback()
 
 
-def check_goes_on(database, process):
+def check_takes_over(database):
     database.execute("UPDATE t SET x = x || ' again'")
-    check.assertEqual(member_process(database), process)
+    check.assertEqual(member_process(database), os.getpid())
     check.assertEqual(value(database, 'PRAGMA integrity_check'), 'ok')
     run(f'{MEMBER}/bin/dgraft-sqlite', 'export', 'app.db', 'plain.db')  # a guest, too
     check.assertEqual(value(sqlite3.connect('plain.db'), 'SELECT x FROM t'), 'small again')
@@ -90,14 +90,7 @@ def main():
         database = connect()
         check_calls(database, member)
         check_crash(database, member)
-    if sys.argv[3] == 'takes-over':
-        check_goes_on(database, os.getpid())
-        return
-
-    fails('SQLITE_IOERR_LOCK', database, 'DELETE FROM t')
-    check.assertIn('newer version', value(database, 'PRAGMA dgraft_error'))
-    with serving() as member:
-        check_goes_on(database, member.pid)
+    check_takes_over(database)
 
 
 with tempfile.TemporaryDirectory() as work:

@@ -1,6 +1,6 @@
 #!/bin/bash
-# history.sh RELEASE TODAY [OPTION...]: runs tests/system/cluster/replica_history.py on members that are upgraded from a release
-# and go back. RELEASE and TODAY are folders that dgraft was installed into; the options are that script's.
+# history.sh RELEASE TODAY [OPTION...]: runs tests/system/cluster/replica_history.py on members that are upgraded from a release.
+# RELEASE and TODAY are folders that dgraft was installed into; the options are that script's.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 cluster=$here/../../system/cluster

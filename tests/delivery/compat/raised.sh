@@ -1,7 +1,7 @@
 #!/bin/bash
-# raised.sh RELEASE TODAY: for a release that understands version 2 of raftd's commands. A mixed cluster raises that
-# version, under a leader of either program. Members of each then decide conditions alike, install the other's snapshots,
-# and open the other's backups. At last each member changes its version. No member reports a difference.
+# raised.sh RELEASE TODAY: a mixed cluster raises the version of raftd's commands to 2,
+# under a leader of either program. Members of each then decide conditions alike, install the other's snapshots,
+# and open the other's backups. At last all are upgraded. No member reports a difference.
 #
 # RELEASE and TODAY are folders that dgraft was installed into.
 set -euo pipefail
@@ -41,7 +41,7 @@ try_pair() {
     patiently raftctl upgrade 2
     agree
 
-    stop TERM 3
+    check_and_stop TERM 3
     for _ in {1..10}; do patiently raftctl put large @large; done # a segment holds 8 MiB
     for node in 1 2; do patiently drops_segments $node; done
     start_version 3 "$2" "${options[@]}"
@@ -50,14 +50,8 @@ try_pair() {
 
     patiently "$1/raftctl" backup backup
     raftctl format restored --cluster again --node 1 --members "$(members 1)" --from backup >format.out
-    stop KILL 1 2 3
+    check_and_stop KILL 1 2 3
     for node in 1 2 3; do start_version $node "$new" "${options[@]}"; done
-    for node in 1 2 3; do
-        [ "${programs[node]}" = "$new" ] || continue
-        patiently settled "$new"
-        stop KILL $node
-        go_back $node "$old" "${options[@]}"
-    done
     patiently settled "$new"
     agree
     stop TERM 1 2 3

@@ -1,10 +1,12 @@
 #!/bin/bash
-# replicas.sh RELEASE TODAY upgrade|found|bus|survey: programs of replica.h, built with a release and with this tree, are one cluster.
+# replicas.sh RELEASE TODAY upgrade|found|bus|survey|python: programs of replica.h, built with the release and with this
+# tree, are one cluster. No member refuses a frame.
 # Every member submits and reads all the time, and checks each answer (programs/0.1.1/replica_member.c).
 #
-#   upgrade  three members of the release are upgraded one by one, and go back; each version forwards to a leader of the other
+#   upgrade  three members of the release are upgraded one by one; each version forwards to a leader of the other
 #   found    with a key: members of both versions found a cluster, lose their directories, and are added
 #   bus, survey  as `upgrade`, over that transport of nng (programs/0.8.0/nng_member.c)
+#   python   as `upgrade`, with each version's Python package and shared library (programs/0.9.0/replica_member.py)
 #
 # RELEASE and TODAY are folders that dgraft was installed into.
 set -euo pipefail
@@ -14,14 +16,28 @@ source "$here/../../system/cluster/fixed_addresses.sh"
 # shellcheck source=tests/delivery/compat/common.sh
 source "$here/common.sh"
 release=$(realpath "$1") today=$(realpath "$2")
+PATH=$today/bin:$PATH
 cd "$work"
 program=programs/0.1.1/replica_member.c
 if [[ $3 == bus || $3 == survey ]]; then
     program=programs/0.8.0/nng_member.c
     export CARRIER=$3
 fi
-build_member "$release" old $program
-build_member "$today" new $program
+
+# wrap_python PREFIX TREE PROGRAM
+wrap_python() {
+    printf '#!/bin/bash\nPYTHONPATH=%q DGRAFT_LIBRARY=%q exec /usr/bin/python3 -B %q "$@"\n' "$2/tools/python" \
+        "$1/lib/libdgraft_shared.so.0" "$here/programs/0.9.0/replica_member.py" >"$3"
+    chmod +x "$3"
+}
+
+if [ "$3" = python ]; then
+    wrap_python "$release" "$release/tree" old
+    wrap_python "$today" "$here/../../.." new
+else
+    build_member "$release" old $program
+    build_member "$today" new $program
+fi
 size=3 key=''
 declare -A version=()
 
@@ -52,27 +68,8 @@ all_count() {
 }
 
 restart() { # N VERSION
-    stop TERM "$1"
+    check_and_stop TERM "$1"
     launch_member "$@"
-    all_count
-}
-
-# voting_disk N: prints the id of the disk with which member N votes. Member 3 is asked, because 0.1.1 has no status.
-voting_disk() {
-    { "$today/bin/raftctl" status --json --servers "$(at 3)" || true; } | jq -ner "input | .servers[].status |
-        select(.node == 3 and (.joint | not)).members[] | select(.id == $1 and .role == \"voter\").store"
-}
-
-votes_with_another_disk() { # N DISK
-    local disk
-    disk=$(voting_disk "$1") && [ "$disk" != "$2" ]
-}
-
-# retreat N: the member goes back to the release, with a new directory.
-retreat() {
-    stop TERM "$1"
-    rm -r "n$1"
-    launch_member "$1" old lost
     all_count
 }
 
@@ -98,21 +95,14 @@ if [ "$3" != found ]; then
     restart 2 new
     led_by new
     restart 3 new
-    for node in 1 2; do
-        patiently voting_disk $node
-        disk=$(tail -n 1 patiently.out)
-        retreat $node
-        patiently votes_with_another_disk $node "$disk"
-    done
-    retreat 3
-    for node in 1 2 3; do restart $node old; done
 else
     key=cluster.key
     "$release/bin/raftctl" key new $key >/dev/null
+    export DGRAFT_KEY=$key
     # Member 1 founds the cluster and is asked first, so each version gets that number once.
     for pair in 'old new' 'new old'; do
         read -r first second <<<"$pair"
-        [ ${#pids[@]} -eq 0 ] || stop KILL "${!pids[@]}"
+        [ ${#pids[@]} -eq 0 ] || check_and_stop KILL "${!pids[@]}"
         rm -rf n? n?.*
         size=3
         launch_member 1 "$first"
@@ -120,11 +110,10 @@ else
         launch_member 3 "$second"
         all_count
         # A new directory, and a new member, with others that are all of the other version.
-        stop TERM 1
+        check_and_stop TERM 1
         rm -rf n1
         launch_member 1 "$first" lost
         all_count
-        [ "$second" = new ] || retreat 1
         size=4
         for node in 1 2 3; do restart $node "$second"; done
         launch_member 4 "$first"
@@ -132,10 +121,10 @@ else
     done
 fi
 
-stop KILL "${!pids[@]}" # the last member would wait for the answer to its command
+check_and_stop KILL "${!pids[@]}" # the last member would wait for the answer to its command
 # Each start finds the count at which the member ended.
 for out in n?.out; do
     awk '$1 == "found" && $2 != count + 0 { exit 1 } { count = $2 }' "$out" || die "$out: a start found another count"
 done
-"$today/bin/raftctl" verify n? >verify.out || die "verify: $(tail -n 5 verify.out)"
+raftctl verify n? >verify.out || die "verify: $(tail -n 5 verify.out)"
 echo "$(cat n?.out | grep -c counted) commands of members of both versions, each applied once"

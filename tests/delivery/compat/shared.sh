@@ -2,7 +2,7 @@
 # shared.sh RELEASE TODAY: programs that were built with a release's shared library run unchanged with today's, and their
 # objects link with today's archive. Clients of kv.h of each version work with the raftd of the other.
 #
-# RELEASE and TODAY are folders that dgraft was installed into. RELEASE has its version as its name.
+# RELEASE and TODAY are folders that dgraft was installed into.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 # shellcheck source=tests/system/cluster/fixed_addresses.sh
@@ -11,7 +11,7 @@ source "$here/../../system/cluster/fixed_addresses.sh"
 source "$here/common.sh"
 release=$(realpath "$1") today=$(realpath "$2")
 library=libdgraft_shared.so.0
-tests=$(echo "$(delivery_tests "$release")"/shared*) # `shared` up to 0.3.0, then `shared_library`
+tests=$release/tree/tests/delivery/shared_library
 cd "$work"
 
 # tests/delivery/shared_library/run compares the library with interface.txt, so that file must keep the release's lines.
@@ -33,7 +33,7 @@ run_with() {
 
 build sized "$tests/every_struct.c"
 build plain "$tests/every_struct.c" -DDGRAFT_REPLICA_PLAIN
-client=$here/clients/0.2.0/every_kv_call.c # later releases have added no call
+client=$here/clients/0.2.0/every_kv_call.c
 build client "$client"
 compile "$today" "$client" recompiled.o
 link_with "$today" recompiled.o recompiled

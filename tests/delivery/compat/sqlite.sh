@@ -15,4 +15,4 @@ build() { # PREFIX PROGRAM
 
 build "$1" "$work/old"
 build "$2" "$work/new"
-"$tests/system/cluster/replica_history.py" "$work/new" --sqlite --old "$work/old" "${@:3}"
+"$tests/system/cluster/replica_history.py" "$work/new" --sqlite --old "$work/old" --raftctl "$2/bin/raftctl" "${@:3}"

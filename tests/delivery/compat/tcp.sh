@@ -54,6 +54,6 @@ for leader in 1 2; do
         patiently raftctl transfer $leader
         use_clients "$prefix" "tcp://$(at $((3 - leader)))" >out
     done
-    stop TERM 1 2
+    check_and_stop TERM 1 2
 done
 echo "by TCP, $3, kv.h and raftctl of both versions work with leaders of both"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # waiting.sh RELEASE TODAY udp|tcp: questions from callers of both versions wait at a leader of either, follow the
-# leadership to the other version, and are answered there. Calls that are not done have the right causes. From 0.7.0,
-# asynchronous calls of both versions work at leaders of both, too.
+# leadership to the other version, and are answered there. Calls that are not done have the right causes.
+# Asynchronous calls of both versions work at leaders of both, too.
 #
 # RELEASE and TODAY are folders that dgraft was installed into.
 set -euo pipefail
@@ -80,12 +80,11 @@ for leader in 1 2; do
     done
     wait_across_transfer $leader $((3 - leader))
 done
-if grep -q dgraft_caller_call_async "$release/include/dgraft/caller.h"; then
-    compile "$release" "$here/clients/0.7.0/async_calls.c" async_calls.o
-    gcc async_calls.o "$release/lib/libdgraft_shared.so.0" -o async_calls
-    call_async ask
-    call_async submit
-fi
+compile "$release" "$here/clients/0.7.0/async_calls.c" async_calls.o
+gcc async_calls.o "$release/lib/libdgraft_shared.so.0" -o async_calls
+call_async ask
+call_async submit
+DGRAFT_KEY=cluster.key refuse_nothing 1 2
 stop TERM 1 2
 patiently has_cause "$today" unavailable 0
 echo "by $3, questions of both versions wait at leaders of both"

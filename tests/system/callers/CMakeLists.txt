@@ -19,7 +19,7 @@ if(DGRAFT_SHARED)
     endforeach()
 endif()
 
-foreach(class Calls Crowd Keys Kills Mixed Threads Waiters)
+foreach(class Calls Crowd Keys Kills Threads Waiters)
     string(TOLOWER ${class} name)
     set(label cluster)
     if(class STREQUAL Threads)

@@ -76,7 +76,6 @@ static void *make_call(void *line)
     return NULL;
 }
 
-#ifdef dgraft_caller_call
 static void make_timed_call(const char *text)
 {
     struct dgraft_replica_result result = {.cause = UINT8_MAX};
@@ -86,7 +85,6 @@ static void make_timed_call(const char *text)
     (void)printf("%d %d\n", end, result.cause);
     free(result.reply);
 }
-#endif
 
 static void call_in_child(char *line)
 {
@@ -260,10 +258,8 @@ static void serve_line(char *line)
     } else if (begins_with(line, "fork ")) {
         (void)snprintf(begun, sizeof begun, "%s", line + strlen("fork "));
         call_in_child(begun);
-#ifdef dgraft_caller_call
     } else if (begins_with(line, "timed ")) {
         make_timed_call(line + strlen("timed "));
-#endif
     } else if (begins_with(line, "gather")) {
         (void)printf("%u\n", gather_many());
     } else if (begins_with(line, "done")) {

@@ -1,4 +1,4 @@
-/* A member that counts callers' commands (messages.h). With BEFORE_CALLERS it builds against dgraft 0.4.0.
+/* A member that counts callers' commands (messages.h).
  *
  *     caller_service directory=D [id=N members=LIST key=FILE program=NAME election=MS admin=2 commit=FILE
  *                                 without=accept,query version=N nap=MS listen=ADDRESS]
@@ -8,6 +8,7 @@
  *     status      LEADER TERM
  *     tally       TOTAL FAULTS, by a linearizable read
  *     waiting     how many postponed questions it keeps
+ *     refused     how many frames it has refused
  *     transfer N  the end of that call
  *     upgrade     the same for an upgrade to version 2
  *     hold        END TOTAL REPLY_SIZE of its own command "hold 1000", which has half a second
@@ -16,9 +17,6 @@
 
 #include <dgraft/replica.h>
 #include <inttypes.h>
-#ifndef BEFORE_CALLERS
-#include <dgraft/caller.h> /* defines dgraft_caller_call if questions can wait */
-#endif
 
 static struct state {
     struct tally tally;
@@ -81,7 +79,6 @@ static size_t apply(void *unused, const void *command, size_t size, void *result
     return sizeof state.tally;
 }
 
-#ifndef BEFORE_CALLERS
 static void answer_question(void *unused, const void *question, size_t size)
 {
     (void)unused;
@@ -92,7 +89,6 @@ static void answer_question(void *unused, const void *question, size_t size)
         reply_pattern(number_after(question, "echo "));
         return;
     }
-#ifdef dgraft_caller_call
     if (begins_with(question, "await ")) {
         const char *text = (const char *)question + strlen("await ");
         const uint64_t added = state.added[take_number(&text) % WORKERS_MAX];
@@ -101,7 +97,6 @@ static void answer_question(void *unused, const void *question, size_t size)
         }
         return;
     }
-#endif
     if (begins_with(question, "slow")) {
         nap_ms(2000);
     } else if (begins_with(question, "nap")) {
@@ -113,7 +108,6 @@ static void answer_question(void *unused, const void *question, size_t size)
     }
     dgraft_replica_reply(&state.tally, sizeof state.tally);
 }
-#endif
 
 /* The tests kill processes, but cut no power: a rename is enough. */
 static void commit(void *unused, const void *bookmark)
@@ -149,20 +143,21 @@ static void print_status(struct dgraft_replica *replica)
 {
     struct dgraft_replica_status status;
     dgraft_replica_get_status(replica, &status);
-#ifdef BEFORE_CALLERS
-    (void)printf("%u 0\n", status.leader);
-#else
     (void)printf("%u %" PRIu64 "\n", status.leader, status.term);
-#endif
 }
 
-static void print_waiting(struct dgraft_replica *replica)
+/* Prints the sum of a metric's samples. `start` is a newline, the metric's name and a brace. */
+static void print_metric(struct dgraft_replica *replica, const char *start)
 {
     static char text[65536];
+    uint64_t sum = 0;
     (void)dgraft_replica_metrics(replica, text, sizeof text);
-    const char *sample = strstr(text, "\ndgraft_caller_questions_waiting{");
-    CHECK(sample != NULL, "the metric is missing");
-    (void)printf("%" PRIu64 "\n", number_after(strchr(sample, ' '), " "));
+    CHECK(strstr(text, start) != NULL, "the metric is missing");
+
+    for (const char *sample = strstr(text, start); sample != NULL; sample = strstr(sample + 1, start)) {
+        sum += number_after(strchr(sample, ' '), " ");
+    }
+    (void)printf("%" PRIu64 "\n", sum);
 }
 
 static void serve_line(struct dgraft_replica *replica, const char *line)
@@ -173,7 +168,9 @@ static void serve_line(struct dgraft_replica *replica, const char *line)
     if (begins_with(line, "status")) {
         print_status(replica);
     } else if (begins_with(line, "waiting")) {
-        print_waiting(replica);
+        print_metric(replica, "\ndgraft_caller_questions_waiting{");
+    } else if (begins_with(line, "refused")) {
+        print_metric(replica, "\ndgraft_refused_frames_total{");
     } else if (begins_with(line, "tally")) {
         CHECK(dgraft_replica_read(replica, copy_tally, &tally, NULL, 100000) == DGRAFT_REPLICA_DONE, "cannot read");
         (void)printf("%" PRIu64 " %" PRIu64 "\n", tally.total, tally.faults);
@@ -205,11 +202,9 @@ int main(int count, char **arguments)
                                              .election_timeout_ms = number_option_of(arguments, "election"),
                                              .admin = (enum dgraft_replica_admin)number_option_of(arguments, "admin")};
     CHECK(count > 1, "see caller_service.c for the arguments");
-#ifndef BEFORE_CALLERS
     const char *without = option_of(arguments, "without");
     options.accept = without != NULL && strstr(without, "accept") != NULL ? NULL : check_command;
     options.query = without != NULL && strstr(without, "query") != NULL ? NULL : answer_question;
-#endif
     options.version = number_option_of(arguments, "version");
     query_ms = number_option_of(arguments, "nap");
     state_path = option_of(arguments, "commit");

@@ -1,9 +1,8 @@
 #!/usr/bin/env python3
 """scenes.py FOLDER [--long] [--old SERVICE] [--old-client CLIENT] [CLASS...]: tests caller.h with real processes.
 
-FOLDER has the programs of this folder. --long runs 100,000 commands under 20 kills, and a crowd of 10,000. --old names
-a caller_service that was built against a release: without callers for Mixed, and with them for Versions. --old-client
-names a caller_client of that release.
+FOLDER has the programs of this folder. --long runs 100,000 commands under 20 kills, and a crowd of 10,000. --old and
+--old-client name a caller_service and a caller_client that were built against the last release, for Versions.
 """
 import argparse
 import os
@@ -213,25 +212,6 @@ class Calls(Scene):
         self.expect_calls_to_work(service.caller(PROGRAMS / "caller_client_shared"))
 
 
-class Mixed(Scene):
-    def test_calls_work_whenever_the_leader_has_the_callbacks(self):
-        service = self.service()
-        service.start(1, given.old, without="accept,query")
-        service.start(2)
-        service.start(3)
-        service.transfer(2)
-        lasting = service.caller()
-        for leader in 2, 3:
-            service.transfer(leader)
-            self.expect_calls_to_work(lasting)
-            self.expect_calls_to_work(service.caller(servers=address(1)))
-        service.transfer(1)
-        self.expect(call(service.caller(timeout=500), "submit 0 echo 0"), NOT_DONE)
-        service.transfer(2)
-        self.expect_calls_to_work(lasting)
-        self.assertEqual(service.tallies(), {(5, 0)})
-
-
 class Versions(Scene):
     def test_callers_of_both_versions_work_with_leaders_of_both(self):
         service = self.service()
@@ -246,6 +226,28 @@ class Versions(Scene):
                 self.expect(call(caller, "query", MIB, "echo", MIB), DONE, reply_size=MIB)
                 self.expect(call(caller, "submit 0 forbidden"), NOT_DONE, "there is no such command")
         self.assertEqual(service.tallies(), {(4, 0)})
+
+    def test_members_are_upgraded_under_the_load_of_both_callers(self):
+        service = self.service()
+        service.start_all(path=given.old)
+        callers = [service.caller(given.old_client), service.caller()]
+        for worker, caller in enumerate(callers):
+            caller.ask("load", 2 * worker, 2, 0)
+
+        def work_under_each_leader():
+            for leader in service.ids:
+                service.transfer(leader)
+                for caller in callers:
+                    goal = int(caller.ask("done")) + 10
+                    until("more commands", lambda: int(caller.ask("done")) >= goal)
+            self.assertEqual([member.ask("refused") for member in service.members.values()], ["0"] * 3)
+
+        for n in service.ids:
+            work_under_each_leader()
+            service.start(n)
+        work_under_each_leader()
+        done = sum(numbers(caller, "join")[0] for caller in callers)
+        self.assertEqual(service.tallies(), {(done, 0)})
 
     def test_a_retry_learns_the_outcome_from_the_other_version(self):
         service = self.service()

@@ -126,8 +126,6 @@ static uint64_t digest(void *unused, unsigned version)
     return select_committed("SELECT sum(command % 1000003 * place % 1000000007) FROM commands");
 }
 
-#ifdef DGRAFT_REPLICA_BOOKMARK_BYTES
-
 static atomic_bool frozen;
 
 static bool lose_if_asked(struct dgraft_replica *replica, const char *fault)
@@ -226,42 +224,6 @@ static void set_functions(struct dgraft_replica_options *options)
     options->load_from = load_from;
     options->clear = clear;
 }
-
-#else
-
-#define lose_if_asked(replica, fault) ((void)(replica), false)
-#define damage_if_asked(fault)        false
-
-uint64_t database_add(uint64_t command)
-{
-    const uint64_t place = insert_command(command);
-    end_transaction();
-    return place;
-}
-
-static bool load(void *unused, const void *bytes, size_t size)
-{
-    (void)unused;
-    delete_all();
-    begin_transaction();
-    for (size_t at = 0; at + 8 <= size; at += 8) {
-        uint64_t command;
-        memcpy(&command, (const char *)bytes + at, 8);
-        (void)insert_command(command);
-    }
-    end_transaction();
-    tell_replaced(size / 8);
-    return true;
-}
-
-static void set_functions(struct dgraft_replica_options *options)
-{
-    delete_all();
-    options->save = write_rows;
-    options->load = load;
-}
-
-#endif
 
 void database_open(struct dgraft_replica_options *options, int history, void (*replaced)(uint64_t place))
 {

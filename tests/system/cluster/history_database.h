@@ -1,5 +1,4 @@
-/* The state of history_member.c if it is built with HISTORY_SQLITE: the table of all commands, in the file nID.db. With
- * the header of version 0.2.0, each start builds the table anew.
+/* The state of history_member.c if it is built with HISTORY_SQLITE: the table of all commands, in the file nID.db.
  *
  * A file fault-ID-NAME makes that fault strike once. The member then removes the file, and adds the line NAME to its
  * history. The names are kill-in-{commit,save,load}, kill-after-commit, and lose-in-{apply,commit,save,look,thread},

@@ -2,7 +2,7 @@
  * read, and write what they are told to the file history-START. START numbers the starts of all members.
  *
  *     submit COMMAND THREAD BEGAN                   written before the call
- *     applied PLACE COMMAND INDEX TERM TIME         the member's PLACE-th command; version 0.1.1 reports no context
+ *     applied PLACE COMMAND INDEX TERM TIME         the member's PLACE-th command
  *     done COMMAND ENDED PLACE RETRIES              also: not-done, unknown and given-up, with PLACE 0
  *     read COMMAND BEGAN ENDED PLACE                the last command that `look` saw; also: local-read
  *     loaded PLACE
@@ -13,8 +13,7 @@
  * leader's number and its count of DONE commands in the file status-START.
  *
  * SIGTERM closes it with calls under way. SIGUSR1 makes it wait for its calls, get one more command done, and close.
- * With the header of version 0.1.1 it makes blocking calls only. Its threads rest while a file rest-ID exists. A file
- * `lost` sets `directory_lost` for one start.
+ * Its threads rest while a file rest-ID exists.
  *
  * With HISTORY_SQLITE the state is in a database (history_database.h), and large results are replies.
  * HISTORY_CARRIER names a carrier. */
@@ -31,19 +30,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#ifdef DGRAFT_REPLICA_CALLS_MAX
-#define ASYNC_THREADS 2
-#else
-#define ASYNC_THREADS 0
-#endif
-
-#if defined HISTORY_SQLITE && defined DGRAFT_REPLICA_KEPT_REPLIES_MAX
-#define REPLIES 1
-#else
-#define REPLIES 0
-#endif
-
-enum { BLOCKING_THREADS = 2, THREADS = BLOCKING_THREADS + ASYNC_THREADS, CALLS_PER_THREAD = 48 };
+enum { BLOCKING_THREADS = 2, ASYNC_THREADS = 2, THREADS = BLOCKING_THREADS + ASYNC_THREADS, CALLS_PER_THREAD = 48 };
 enum { LARGE_RESULT_WORDS = 512, STRIDE_WORDS = 61 };
 
 struct call {
@@ -103,21 +90,13 @@ static unsigned draw_timeout_ms(struct caller *caller)
 /* Hands a waiting caller its large result, and records the command. */
 static void record_applied(void)
 {
-    uint64_t index = 0;
-    uint64_t term = 0;
-    uint64_t time_ns = 0;
-#if ASYNC_THREADS > 0
     struct dgraft_replica_context context;
     CHECK(dgraft_replica_get_context(&context) && context.index > 0, "`apply` has no context");
-    index = context.index;
-    term = context.term;
-    time_ns = context.time_ns;
-#endif
-#if REPLIES
+#ifdef HISTORY_SQLITE
     for (uint64_t word = state.place; word < state.place + LARGE_RESULT_WORDS; word++) {
         dgraft_replica_reply(&word, sizeof word);
     }
-#elif ASYNC_THREADS > 0
+#else
     if (context.caller_waits) {
         struct call *call = context.argument;
         CHECK(call != NULL && atomic_load(&call->under_way) && call->command == state.command && !call->filled,
@@ -129,7 +108,7 @@ static void record_applied(void)
     }
 #endif
     (void)dprintf(history, "applied %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 " %" PRIu64 "\n", state.place,
-                  state.command, index, term, time_ns);
+                  state.command, context.index, context.term, context.time_ns);
 }
 
 static size_t apply(void *unused, const void *command, size_t size, void *result)
@@ -179,7 +158,12 @@ static bool load(void *unused, const void *bytes, size_t size)
 /* A `look` does not count if another thread reports meanwhile that the state is lost. */
 static bool has_counted(const struct call *call)
 {
-    return call->filled && !REPLIES;
+#ifdef HISTORY_SQLITE
+    (void)call;
+    return false;
+#else
+    return call->filled;
+#endif
 }
 
 static void look(void *unused, void *argument)
@@ -240,7 +224,7 @@ static void begin_try(struct caller *caller, struct call *call)
 
 static void check_large_result(const struct call *call, const struct dgraft_replica_result *result, uint64_t place)
 {
-#if REPLIES
+#ifdef HISTORY_SQLITE
     const uint64_t *words = result->reply;
     CHECK(!result->reply_lost || atomic_load(&loads) != call->loads_before,
           "command %" PRIu64 " lost its reply, although no snapshot was involved", call->command);
@@ -252,7 +236,7 @@ static void check_large_result(const struct call *call, const struct dgraft_repl
     if (!result->reply_lost && !result->delivered) {
         (void)dprintf(history, "kept-reply %" PRIu64 "\n", call->command);
     }
-#elif ASYNC_THREADS > 0
+#else
     CHECK(result->delivered == call->filled, "`delivered` is wrong for command %" PRIu64, call->command);
     CHECK(call->filled || call->retries > 0 || atomic_load(&loads) != call->loads_before,
           "command %" PRIu64 " got no large result, although neither a retry nor a snapshot was involved",
@@ -260,18 +244,13 @@ static void check_large_result(const struct call *call, const struct dgraft_repl
     for (unsigned i = 0; call->filled && i < LARGE_RESULT_WORDS; i++) {
         CHECK(call->large_result[i] == place + i, "the large result of command %" PRIu64, call->command);
     }
-#else
-    (void)call, (void)result, (void)place;
 #endif
 }
 
-/* Version 0.2.0 has no `result_lost`: its caller gets the sentence that stands for such a result in a snapshot. */
 static bool is_result_lost(const struct dgraft_replica_result *result)
 {
-#if REPLIES
+#ifdef HISTORY_SQLITE
     return result->result_lost;
-#elif defined HISTORY_SQLITE
-    return result->size == DGRAFT_REPLICA_RESULT_BYTES_MAX && memcmp(result->bytes, "dgraft: ", 8) == 0;
 #else
     (void)result;
     return false;
@@ -280,7 +259,7 @@ static bool is_result_lost(const struct dgraft_replica_result *result)
 
 static void free_reply(const struct call *call, struct dgraft_replica_result *result)
 {
-#if REPLIES
+#ifdef HISTORY_SQLITE
     free(call->command != 0 ? result->reply : NULL);
 #else
     (void)call, (void)result;
@@ -331,20 +310,12 @@ static enum dgraft_replica_end try_blocking(struct caller *caller, struct call *
                                             struct dgraft_replica_result *result, unsigned timeout_ms)
 {
     begin_try(caller, call);
-#if ASYNC_THREADS > 0
     const struct dgraft_replica_call options = {.argument = call,
                                                 .timeout_ms = timeout_ms,
                                                 .retry = call->command != 0 && call->retries > 0 ? result : NULL,
                                                 .local = call->local};
     return call->command == 0 ? dgraft_replica_read_with(replica, look, &options, result)
                               : dgraft_replica_submit_with(replica, caller->bytes, call->size, &options, result);
-#else
-    if (call->command == 0) {
-        return dgraft_replica_read(replica, look, call, result, timeout_ms);
-    }
-    return call->retries > 0 ? dgraft_replica_retry(replica, caller->bytes, call->size, result, timeout_ms)
-                             : dgraft_replica_submit(replica, caller->bytes, call->size, result, timeout_ms);
-#endif
 }
 
 static void *run_blocking(void *argument)
@@ -366,7 +337,6 @@ static void *run_blocking(void *argument)
 
 /* ---- Async calls ---- */
 
-#if ASYNC_THREADS > 0
 static void on_done(void *argument, enum dgraft_replica_end end, const struct dgraft_replica_result *result);
 
 static void try_async(struct caller *caller, struct call *call, const struct dgraft_replica_result *retry)
@@ -418,9 +388,6 @@ static void *run_async(void *argument)
     }
     return NULL;
 }
-#else
-#define run_async run_blocking
-#endif
 
 /* ---- The process ---- */
 
@@ -496,8 +463,7 @@ int main(int argc, char **argv)
                                              .load = load,
                                              .log = print_log,
                                              .key_file = argv[5],
-                                             .listen = argv[4],
-                                             .directory_lost = unlink("lost") == 0};
+                                             .listen = argv[4]};
 #ifdef HISTORY_CARRIER
     options.carrier = &HISTORY_CARRIER;
 #endif

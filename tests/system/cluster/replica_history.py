@@ -42,10 +42,13 @@ class Cluster(Room):
         answer = self.relay.ask(rule)
         assert answer == 'ok', f'{rule}: {answer}'
 
+    def listen_address(self, member):
+        return address(member, BEHIND_RELAY) if self.relay else address(member)
+
     def start(self, *members):
         for member in members:
             self.start_of[member] = self.starts = self.starts + 1
-            listen = address(member, BEHIND_RELAY) if self.relay else address(member)
+            listen = self.listen_address(member)
             self.processes[member] = self.spawn(f'member-{member}', self.programs[member], member, self.starts,
                                                 member_list(), listen, *(['key'] if self.options.key else []))
 
@@ -168,52 +171,39 @@ def make_leader(cluster, wanted):
     raise AssertionError(f'member {wanted} does not become the leader')
 
 
-def replace(cluster, member, program):
-    print(f'member {member} becomes {os.path.basename(program)}', flush=True)
-    cluster.stop(signal.SIGTERM, member)
-    cluster.programs[member] = program
-    cluster.start(member)
-    return cluster.progress()
-
-
-def voting_disk(cluster, member, asked):
-    """Returns the id of the disk with which a member votes, or None. A member of 0.1.1 cannot be asked."""
-    command = [cluster.options.raftctl, 'status', '--json', '--servers', address(asked, BEHIND_RELAY)]
+def fetch_refusals(cluster, member):
+    """Returns a list with the member's counts of refused frames, which is empty if it does not answer."""
+    command = [cluster.options.raftctl, 'status', '--json', '--servers', cluster.listen_address(member)]
     answer = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, check=False).stdout
-    for server in json.loads(answer or '{}').get('servers', []):
-        status = server.get('status') or {}
-        if status.get('node') == asked and not status['joint']:
-            return next((row['store'] for row in status['members'] if row['id'] == member and row['role'] == 'voter'),
-                        None)
-    return None
+    statuses = [server.get('status') or {} for server in json.loads(answer or '{}').get('servers', [])]
+    return [status['refused'] for status in statuses if status.get('node') == member]
 
 
-def go_back(cluster, member):
-    """Gives a member the old program, and a new directory."""
-    print(f'member {member} goes back', flush=True)
+def expect_no_refusals(cluster):
+    for member in MEMBERS:
+        refusals = until(f'the status of member {member}', lambda: fetch_refusals(cluster, member))
+        assert not any(refusals), f'member {member} has refused frames: {refusals}'
+
+
+def upgrade_member(cluster, member):
+    print(f'member {member} is upgraded', flush=True)
+    expect_no_refusals(cluster)
     cluster.stop(signal.SIGTERM, member)
-    shutil.rmtree(f'n{member}')
-    pathlib.Path('lost').touch()
-    cluster.programs[member] = cluster.options.old
+    cluster.programs[member] = cluster.options.member
     cluster.start(member)
     cluster.progress()
 
 
 def upgrade(cluster):
-    """Upgrades the members and goes back. A new follower sees the leader change from old to new, and back."""
+    """Upgrades the members. A new follower sees the leader change from old to new, and back."""
     leader = cluster.progress()
     first, second = random.sample(others(leader), 2)
-    replace(cluster, first, cluster.options.member)
-    replace(cluster, second, cluster.options.member)
+    upgrade_member(cluster, first)
+    pause_leader(cluster, cluster.progress())
+    upgrade_member(cluster, second)
     for wanted in leader, first, leader:
         make_leader(cluster, wanted)
-    replace(cluster, leader, cluster.options.member)
-    for member in first, second:
-        disk = until(f'member {member} to vote', lambda: voting_disk(cluster, member, leader))
-        go_back(cluster, member)
-        until(f'member {member} to vote again', lambda: voting_disk(cluster, member, leader) not in (None, disk))
-    pause_leader(cluster, cluster.progress())
-    go_back(cluster, leader)
+    upgrade_member(cluster, leader)
 
 
 def run(cluster, options):
@@ -228,16 +218,21 @@ def run(cluster, options):
     cluster.progress()
     if options.relay:
         cluster.set_way('* * lose=3 repeat=5 reorder=10')
-        # Version 0.1.1 forwards from sockets that the relay takes for clients. Their datagrams are not repeated: that
-        # version may apply the duplicate of a command that has ended as NOT_DONE.
-        for way in '0 *', '* 0':
+        for way in '0 *', '* 0':  # of clients
             cluster.set_way(f'{way} lose=3 reorder=10')
     end = time.monotonic() + options.seconds
     while True:
-        (history_sqlite.strike if options.sqlite else upgrade if options.old else strike)(cluster)
+        if options.sqlite:
+            history_sqlite.strike(cluster)
+        elif options.old in cluster.programs.values():
+            upgrade(cluster)
+        else:
+            strike(cluster)
         if time.monotonic() >= end:
             break
     cluster.progress()
+    if options.old:
+        expect_no_refusals(cluster)
     if options.sqlite:
         history_sqlite.await_equal_databases(cluster)
     cluster.stop(signal.SIGUSR1, 1)  # a member needs the others for its last command
@@ -266,7 +261,7 @@ def main():
     parser.add_argument('--relay', type=os.path.abspath, help='dgraft_relay: lose, repeat and reorder datagrams')
     parser.add_argument('--key', action='store_true', help='give the members a key')
     parser.add_argument('--old', type=os.path.abspath, help='history_member of a release: upgrade it; needs --relay')
-    parser.add_argument('--raftctl', type=os.path.abspath, help="this tree's, which an upgrade needs, too")
+    parser.add_argument('--raftctl', type=os.path.abspath, help="this tree's, which --old needs")
     parser.add_argument('--sqlite', action='store_true', help='for members built with HISTORY_SQLITE: faults strike '
                         'inside their functions; with --old, one member stays old, and no relay is needed')
     parser.add_argument('--no-udp', action='store_true', help='for members built with HISTORY_CARRIER: drop all UDP, '
@@ -274,8 +269,8 @@ def main():
     parser.add_argument('--seconds', type=float, default=0, help='repeat the faults for this long (each strikes once)')
     parser.add_argument('--seed', type=int, default=1, help='decides the order of the faults (1)')
     options = parser.parse_args()
-    if options.old and not (options.relay and options.raftctl) and not options.sqlite:
-        parser.error('--old needs --relay and --raftctl')
+    if options.old and not (options.raftctl and (options.relay or options.sqlite)):
+        parser.error('--old needs --raftctl, and --relay or --sqlite')
     if options.no_udp:
         drop_udp()
     history_rules.check_rules()
