@@ -211,6 +211,23 @@ class Calls(Scene):
         service.start_all(path=PROGRAMS / "caller_service_shared")
         self.expect_calls_to_work(service.caller(PROGRAMS / "caller_client_shared"))
 
+    def test_calls_work_whenever_the_leader_has_the_callbacks(self):
+        service = self.service()
+        service.start(1, without="accept,query")
+        service.start(2)
+        service.start(3)
+        service.transfer(2)
+        lasting = service.caller()
+        for leader in 2, 3:
+            service.transfer(leader)
+            self.expect_calls_to_work(lasting)
+            self.expect_calls_to_work(service.caller(servers=address(1)))
+        service.transfer(1)
+        self.expect(call(service.caller(timeout=500), "submit 0 echo 0"), NOT_DONE)
+        service.transfer(2)
+        self.expect_calls_to_work(lasting)
+        self.assertEqual(service.tallies(), {(5, 0)})
+
 
 class Versions(Scene):
     def test_callers_of_both_versions_work_with_leaders_of_both(self):
