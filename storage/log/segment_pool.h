@@ -4,8 +4,8 @@
  * that the log no longer needs, with its old batches. The name shows that the file is complete, so nobody needs to read
  * it. To use a segment, the log renames it. The pool is not part of the log, whatever its files contain.
  *
- * A file gets a placeholder header before it gets a segment's name, because a segment with old batches and no header
- * would look damaged. Files `spare-<number>` are spares of versions 0.1.0 and 0.1.1, and are renamed.
+ * A file gets a placeholder header before it gets a segment's name, so no segment has old batches without a
+ * header. Files `spare-<number>` are spares of versions 0.1.0 and 0.1.1, and are renamed.
  *
  * One thread may fill segments, and one may add used ones, while others take them. */
 #ifndef DGRAFT_SEGMENT_POOL_H

@@ -55,15 +55,6 @@ static bool answers(const struct peers *peers, dgraft_node_id id)
     return id == peers->base->identity.node || peers->of[id].route.listed_at_ns != 0;
 }
 
-bool dgraft_peers_has_configured(const struct peers *peers)
-{
-    bool overrides = false;
-    for (uint32_t i = 0; i < peers->members.now.count; i++) {
-        overrides = overrides || find(peers, peers->members.now.items[i].id) != NULL;
-    }
-    return overrides;
-}
-
 bool dgraft_peers_configured_due(const struct peers *peers)
 {
     const struct dgraft_members *now = &peers->members.now;

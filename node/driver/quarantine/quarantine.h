@@ -8,8 +8,8 @@
  *   loaded wrongly     loads again          a load gives the saved digest         lost.mark
  *   reported as lost   loads again          the same, or it is cleared            lost.mark, then rebuilt.mark
  *
- * A snapshot is suspect if it may hold a wrong state. Its header says so, and for older versions suspect.mark does. It
- * is neither backed up nor sent. One from a trusted member stays trusted beside a wrong state that was not loaded from
+ * A snapshot is suspect if it may hold a wrong state. Its header says so, or only suspect.mark in an older
+ * directory. It is neither backed up nor sent. One from a trusted member stays trusted beside a wrong state that was not loaded from
  * it. A suspect one makes any state suspect, because it has the sessions, too.
  *
  * The snapshot that was the newest when the fault became known is kept, with the log after it: from these a corrected

@@ -1,7 +1,8 @@
 #!/bin/bash
-# crowded.sh RELEASE TODAY: each version opens the other's snapshot of a full session table. The release receives one
-# for which today's leader has made room. Then it makes one without a majority, with an `extras.mark`, and today's program
-# opens that.
+# crowded.sh RELEASE TODAY: the release opens both kinds of snapshot that today's nodes make of a full session table. It
+# receives one for which room was made. One that was made without a majority is soon replaced, so it is copied into the
+# release's directory. The release makes one of the second kind, too, with an `extras.mark`, and today's program opens
+# that.
 #
 # RELEASE and TODAY are folders that dgraft was installed into.
 set -euo pipefail
@@ -55,10 +56,20 @@ for node in 2 3; do patiently has_sessions $node 4096; done
 check_and_stop KILL 1
 kill -STOP "${pids[3]}"
 stop TERM 2
+cp -a n2 unchanged
+start_version 2 "$today/bin"
+patiently has_sessions 2 4096
+saves_alone 2
+rm unchanged/snapshot-*
+cp n2/snapshot-* n2/extras.mark unchanged
+rm -r n2 && mv unchanged n2
 kill -CONT "${pids[3]}"
 saves_alone 3
 
-# It is opened alone, because a majority may close a session to make room.
+# Each is opened alone, because a majority may close a session to make room.
+start_version 2 "$old"
+patiently has_sessions 2 4096
+stop TERM 2
 start_version 3 "$today/bin"
 patiently has_sessions 3 4096
 start_version 1 "$today/bin"

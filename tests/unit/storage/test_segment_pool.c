@@ -478,7 +478,7 @@ static void assert_inspection_finds_nothing(void)
     cr_assert_eq(summary.damages + summary.notes + summary.torn_bytes, 0);
 }
 
-/* Version 0.1.0 takes old batches for a lost segment, unless a valid header announces a batch that is not due yet. */
+/* A placeholder is a valid header that announces a batch that is not due yet. */
 Test(pool, old_batches_follow_a_placeholder_whatever_a_crash_leaves)
 {
     open_storage(0, 16384);

@@ -1,4 +1,4 @@
-/* `state` gets the version that dgraft 0.1 refuses with an UPGRADE entry, and not before. */
+/* `state` gets its next version with an UPGRADE entry, and not before. */
 #include "storage_rig.h"
 
 #include <criterion/criterion.h>

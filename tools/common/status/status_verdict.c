@@ -121,7 +121,7 @@ static bool may_be_ignored(const struct status_judgement *judged, const struct s
     if (cause->kind == STATUS_CAUSE_FOLLOWS_NOBODY || cause->kind == STATUS_CAUSE_UNHEARD) {
         return unsupported == cause->node || unsupported == judged->best->node;
     }
-    return false;
+    return cause->kind == STATUS_CAUSE_ELECTION;
 }
 
 /* Returns whether a cause's advice gives way. */

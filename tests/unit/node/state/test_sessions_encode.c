@@ -154,7 +154,7 @@ Test(sessions_bytes, carry_the_removed_members_as_a_session_that_is_not_counted)
     dgraft_sessions_open(&sessions, 7, 1000000000);
     cr_assert_eq(dgraft_sessions_encoded_bytes(&sessions), sizeof bytes);
     dgraft_sessions_encode(&sessions, bytes);
-    cr_assert_eq(dgraft_get_u32(bytes + 24), 2u, "older versions see two sessions");
+    cr_assert_eq(dgraft_get_u32(bytes + 24), 2u, "the extras count as a session");
     const uint64_t stored[] = {1, DGRAFT_SESSION_TIMEOUT_MAX_NS, 0, 2, 1, 2, 2, 1, 8, sessions.removed};
     for (size_t i = 0; i < sizeof stored / sizeof stored[0]; i++) {
         cr_assert_eq(dgraft_get_u64(bytes + 32 + 8 * i), stored[i], "word %zu differs from what snapshots hold", i);

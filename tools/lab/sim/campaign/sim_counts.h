@@ -245,7 +245,7 @@
     X(CALLERS_REPLY_LOST, "replies that the leader no longer had")                                                     \
     X(CALLERS_LOSS, "calls that lost one datagram in a calm cluster")                                                  \
     X(CALLERS_WAITED, "queries that were postponed and then answered")                                                 \
-    X(CALLERS_POLLED, "queries of old callers that polled until the answer")                                           \
+    X(CALLERS_POLLED, "queries of callers that polled until the answer")                                               \
     X(CALLERS_OVERLOAD, "overloads of queries")                                                                        \
     X(CALLERS_STEADY, "steady loads of a caller that fitted again after a fault")                                      \
     X(CALLERS_EVICTED_IDLE, "commands of idle callers that had been evicted")                                          \

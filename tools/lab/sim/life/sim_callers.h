@@ -88,7 +88,7 @@ struct sim_callers_client {
     uint64_t due_ns; /* of its next step; UINT64_MAX: none is planned */
     struct sim_callers_call calls[SIM_CALLERS_THREADS + SIM_CALLERS_WAITERS];
     uint64_t session;   /* of its last command that was DONE */
-    bool is_old;        /* its waiters name no timeout, so they poll */
+    bool polls;         /* its waiters name no timeout */
     bool is_idle;       /* its threads begin no new calls */
     bool is_paused;     /* its process does not run */
     uint64_t submit_ns; /* when the newest command that was DONE began */

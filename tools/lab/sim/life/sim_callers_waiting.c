@@ -17,7 +17,7 @@ void sim_callers_draw_waiter(const struct sim_callers_client *client, struct sim
     call->wanted = call->must + (uint32_t)sim_random_between(random, 1, AHEAD_MAX);
     call->size += SIM_CALLERS_WANTED_BYTES;
     call->size = (uint32_t)dgraft_min(call->size, SIM_CALLERS_COMMAND_BYTES_MAX);
-    if (!client->is_old) {
+    if (!client->polls) {
         call->timeout_ns = sim_random_chance(random, SIM_PERCENT(70)) ? MAX_WAIT_NS : client->timeout_ns;
     }
 }

@@ -182,7 +182,7 @@ Test(comparing, empty_answers_equal_those_of_a_durable_machine_which_remembers_n
     work(4);
     cr_assert_neq(comparison_of(3).compared, 0);
     cr_assert_eq(programs[3].lines, 0, "%s", programs[3].line);
-    cr_assert_eq(cluster.nodes[1].driver->applier.checkpoints.results, 0, "as a durable machine of 0.2.0 reports");
+    cr_assert_eq(cluster.nodes[1].driver->applier.checkpoints.results, 0);
 }
 
 static struct dgraft_bookmark kept_bookmark;

@@ -69,6 +69,7 @@ Test(too_old_nodes, get_no_vote_and_give_none)
         cr_assert_eq(rig_status(&cluster, id).core.leader, 0U);
         cr_assert_eq(rig_status(&cluster, id).core.term, term);
     }
+    cr_assert_not_null(strstr(rig_status(&cluster, 1).unhealthy_why, "too old"));
     cr_assert_eq(errors, 1U);
     cr_assert(strstr(last_error, "node 3 ") != NULL && strstr(last_error, "0.9.0") != NULL, "%s", last_error);
 }
