@@ -38,7 +38,8 @@ extern "C" {
     X(UNSUPPORTED, 21, "not supported by this build or machine")                                                       \
     X(TIMEOUT, 22, "no answer in time")                                                                                \
     X(GONE, 23, "compacted away: only a snapshot has it")                                                              \
-    X(INVARIANT, 24, "an internal rule is broken: this is a bug in dgraft")
+    X(INVARIANT, 24, "an internal rule is broken: this is a bug in dgraft")                                            \
+    X(NO_KEY, 25, "an address beyond loopback needs a key")
 
 /* The result of a call: DGRAFT_OK, or another code of DGRAFT_STATUS_TABLE with the prefix DGRAFT_STATUS_.
  * DGRAFT_STATUS_TOTAL is not a code, but one more than the highest. */

@@ -226,11 +226,15 @@ struct dgraft_udp_options {
      * on the thread that uses the transport. May be NULL. */
     void (*report)(void *context, const char *text);
     void *report_context; /* passed to `report` */
+    /* Keeps the transport on this machine, as datagrams that are not sealed should be: `listen` must be a loopback
+     * address, `multicast` is refused, and nothing is sent to or received from any other address. */
+    bool loopback_only;
 };
 
 /* Opens a UDP transport. A listening IPv6 socket serves IPv6 only; a client's socket reaches both families. If a name
  * has both an IPv4 and an IPv6 address, the IPv4 address is used. Returns OK, CONFIG, ADDRESS, ADDRESS_IN_USE, NETWORK
- * or NO_MEMORY. After an error `why` has one sentence; it may be NULL if `why_bytes` is 0. */
+ * or NO_MEMORY; NO_KEY if `loopback_only` forbids an option. After an error `why` has one sentence; it may be NULL if
+ * `why_bytes` is 0. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_udp_open(const struct dgraft_udp_options *options,
                                                    struct dgraft_transport **out, char *why, size_t why_bytes);
 
@@ -269,6 +273,8 @@ struct dgraft_bus_options {
     /* For tls+tcp: the name of a PEM file with the certificate of the authority that signed all nodes' certificates,
      * retained until close; NULL: none. Peers without a valid certificate are refused. */
     const char *tls_authority;
+    /* Refuses a `listen` with NO_KEY, and dials no peer, unless its address is loopback, ipc or inproc. */
+    bool loopback_only;
 };
 
 /* Opens a transport on BUS sockets of nng (nanomsg-next-generation). Peers' addresses have the form of options->listen.

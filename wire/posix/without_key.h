@@ -1,0 +1,22 @@
+/* Without a key, nothing listens or sends beyond loopback (docs/security.md). The transports enforce that when they get
+ * the option `loopback_only`. This module has the rule's only exception, and the words of its refusals. */
+#ifndef DGRAFT_WITHOUT_KEY_H
+#define DGRAFT_WITHOUT_KEY_H
+
+#include <dgraft/transport.h>
+
+/* Ends every refusal. */
+#define WITHOUT_KEY_REMEDY                                                                                             \
+    "make a key with `raftctl key new FILE` and give it to all members and clients, or set DGRAFT_WITHOUT_KEY=1 if "   \
+    "you trust the network"
+
+/* Returns whether the environment allows the network without a key. */
+bool dgraft_key_is_waived(void);
+
+/* Returns whether a socket address is in 127.0.0.0/8, or is [::1]. */
+bool dgraft_address_is_loopback(const struct dgraft_address *address);
+
+/* Writes why nothing may listen at this address. Returns NO_KEY. */
+enum dgraft_status dgraft_refuse_to_listen(const char *address, char *why, size_t why_bytes);
+
+#endif
