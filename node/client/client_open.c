@@ -87,6 +87,27 @@ static enum dgraft_status draw_numbers(struct client_engine *client, char *why, 
     return DGRAFT_OK;
 }
 
+/* Keeps a client without a key on loopback, and refuses a given server elsewhere. */
+static enum dgraft_status confine_to_loopback(struct client_engine *client, char *why, size_t why_bytes)
+{
+    const struct client_host *host = client->host;
+    client->loopback_only = client->keys.current.kind == 0 && host->needs_key != NULL && host->needs_key(host->context);
+
+    for (const struct client_server *server = client->servers.items;
+         server < client->servers.items + client->servers.count; server++) {
+        for (unsigned i = 0; i < server->address_count; i++) {
+            if (!client_may_use(client, &server->addresses[i])) {
+                (void)snprintf(why, why_bytes,
+                               "this client has no key, so its requests to %.100s would cross the network in clear "
+                               "text: give it the cluster's key. If there is none, " WITHOUT_KEY_REMEDY,
+                               server->text);
+                return DGRAFT_STATUS_NO_KEY;
+            }
+        }
+    }
+    return DGRAFT_OK;
+}
+
 enum dgraft_status dgraft_client_open_with(const struct client_config *config, struct client_engine **out, char *why,
                                            size_t why_bytes)
 {
@@ -115,6 +136,9 @@ enum dgraft_status dgraft_client_open_with(const struct client_config *config, s
     }
     if (status == DGRAFT_OK) {
         status = dgraft_client_servers_await(client, begun_ns, why, why_bytes);
+    }
+    if (status == DGRAFT_OK) {
+        status = confine_to_loopback(client, why, why_bytes);
     }
     if (status != DGRAFT_OK) {
         dgraft_client_close(client);

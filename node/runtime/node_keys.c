@@ -101,7 +101,7 @@ enum dgraft_status dgraft_node_change_keys(struct dgraft_node *node, const struc
     struct node_loop *loop = &node->loop;
     if (!loop->transport->encrypted) {
         return dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
-                              "this node was started without a key: stop all nodes, and start them with one");
+                              "this node was started without a key: restart it with one (docs/operations.md)");
     }
 
     const enum dgraft_status status = check_kinds(key, other_key, why);

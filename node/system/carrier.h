@@ -12,9 +12,9 @@ struct dgraft_replica_carrier {
     enum dgraft_carrier kind;
     unsigned ports_above; /* the highest port that it uses is this far above a member's listed one */
 
-    /* Pairs the clients' transport in *transport with nng (pair.h). `listen` is that transport's address, or NULL.
-     * `self` is 0 for a discovery, which dials all its peers and opens no surveys. */
-    enum dgraft_status (*pair)(const char *listen, dgraft_node_id self, struct dgraft_transport **transport,
+    /* Pairs the clients' transport in *transport, which was opened with `udp`, with nng (pair.h). `udp->self` is 0 for a
+     * discovery, which dials all its peers and opens no surveys. */
+    enum dgraft_status (*pair)(const struct dgraft_udp_options *udp, struct dgraft_transport **transport,
                                struct dgraft_why *why);
 
     const char *(*warning)(void); /* dgraft_nng_warning */

@@ -8,12 +8,15 @@
 
 #include <stdio.h>
 
-static enum dgraft_status open_pair(struct pair_options options, struct dgraft_transport **transport,
-                                    struct dgraft_why *why)
+static enum dgraft_status open_pair(struct pair_options options, const struct dgraft_udp_options *udp,
+                                    struct dgraft_transport **transport, struct dgraft_why *why)
 {
-    if (options.listen != NULL) {
-        options.listen = dgraft_after_scheme(options.listen, TCP_LISTEN_SCHEME);
+    options.self = udp->self;
+    options.loopback_only = udp->loopback_only;
+    if (udp->listen != NULL) {
+        options.listen = dgraft_after_scheme(udp->listen, TCP_LISTEN_SCHEME);
     }
+
     (void)dgraft_why_set(why, DGRAFT_OK, "%s", "");
     why->code = dgraft_pair_open(&options, transport, why->text, sizeof why->text);
     if (why->code == DGRAFT_STATUS_ADDRESS_IN_USE) {
@@ -25,19 +28,19 @@ static enum dgraft_status open_pair(struct pair_options options, struct dgraft_t
     return why->code;
 }
 
-static enum dgraft_status pair_with_bus(const char *listen, dgraft_node_id self, struct dgraft_transport **transport,
+static enum dgraft_status pair_with_bus(const struct dgraft_udp_options *udp, struct dgraft_transport **transport,
                                         struct dgraft_why *why)
 {
-    return open_pair((struct pair_options){.open = dgraft_bus_open, .listen = listen, .self = self}, transport, why);
+    return open_pair((struct pair_options){.open = dgraft_bus_open}, udp, transport, why);
 }
 
-static enum dgraft_status pair_with_survey(const char *listen, dgraft_node_id self, struct dgraft_transport **transport,
+static enum dgraft_status pair_with_survey(const struct dgraft_udp_options *udp, struct dgraft_transport **transport,
                                            struct dgraft_why *why)
 {
-    if (self == 0) {
-        return pair_with_bus(listen, self, transport, why);
+    if (udp->self == 0) {
+        return pair_with_bus(udp, transport, why);
     }
-    return open_pair((struct pair_options){.open = dgraft_survey_open, .listen = listen, .self = self}, transport, why);
+    return open_pair((struct pair_options){.open = dgraft_survey_open}, udp, transport, why);
 }
 
 const struct dgraft_replica_carrier dgraft_over_bus = {

@@ -2,6 +2,7 @@
 #include "node_system.h"
 
 #include "clock.h"
+#include "without_key.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -98,6 +99,11 @@ const struct node_system *dgraft_system_posix(void)
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     (void)pthread_once(&once, find_files);
     return &posix;
+}
+
+bool dgraft_system_needs_key(const struct node_system *system)
+{
+    return system == dgraft_system_posix() && !dgraft_key_is_waived();
 }
 
 bool dgraft_system_has_file(const struct node_system *system, const char *directory, const char *name)

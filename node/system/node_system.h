@@ -59,6 +59,9 @@ static inline struct dgraft_storage_options dgraft_system_storage(const struct n
     return options;
 }
 
+/* Returns whether a node without a key must stay on loopback (without_key.h). A simulated network has no strangers. */
+bool dgraft_system_needs_key(const struct node_system *system);
+
 bool dgraft_system_has_file(const struct node_system *system, const char *directory, const char *name);
 
 #endif

@@ -69,7 +69,8 @@ static const struct argp_option options[] = {
      "by TCP",
      0},
     {"key", OPTION_KEY, "FILE", 0,
-     "Encrypt and authenticate all datagrams with this key, made by `raftctl key new`; the same on every node (no key)",
+     "Encrypt and authenticate all datagrams with this key, made by `raftctl key new`; the same on every node. An "
+     "address beyond loopback needs it, unless DGRAFT_WITHOUT_KEY=1 is set (no key)",
      0},
     {"http", OPTION_HTTP, "[HOST:]PORT", 0,
      "Serve this node's /metrics, /health, /live and a page here, read-only; HOST defaults to 127.0.0.1 (no HTTP)", 0},
@@ -343,7 +344,7 @@ void raftd_arguments_parse_with(struct cli_config *config, int argc, char **argv
             "the file's folder. The file is UTF-8 or UTF-16, with at most 64 KiB and 1000 characters a line.\n\n"
             "raftd prints one line when it is ready. SIGTERM or SIGINT ends it cleanly, after it has handed leadership "
             "over; a second one ends it at once. SIGHUP makes it read its key file again. Exit code: 0 ended by a "
-            "signal, 1 the node cannot run, 2 misuse.\n\n"
+            "signal, 1 the node cannot run, 2 misuse, such as a missing key.\n\n"
             "Examples:\n"
             "  raftctl format n1 --cluster demo --node 1 --members 1=127.0.0.1:7001\n"
             "  raftd n1 --election-timeout 1s --store-mib 512M\n"

@@ -16,6 +16,7 @@ struct pair_options {
                                size_t why_bytes);
     const char *listen;  /* "HOST:PORT" of the clients' socket; NULL: nng only dials */
     dgraft_node_id self; /* as in struct dgraft_bus_options */
+    bool loopback_only;  /* the same */
 };
 
 /* Replaces the clients' transport in *transport by a pair, which owns it. After a failure it is unchanged, and `why` has a

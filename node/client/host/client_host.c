@@ -6,6 +6,7 @@
 #include "min_max.h"
 #include "tcp.h"
 #include "time_units.h"
+#include "without_key.h"
 
 #include <poll.h>
 #include <stdio.h>
@@ -52,6 +53,12 @@ static enum dgraft_status open_tcp(void *context, struct dgraft_transport **out,
 {
     (void)context;
     return dgraft_tcp_client_open(out, why, why_bytes);
+}
+
+static bool needs_key(void *context)
+{
+    (void)context;
+    return !dgraft_key_is_waived();
 }
 
 static enum dgraft_status read_key_file(void *context, const char *path, struct dgraft_key *out, char *why,
@@ -171,6 +178,7 @@ const struct client_host *dgraft_client_system_host(void)
                                               .lookup_begin = dgraft_lookup_begin,
                                               .lookup_result = dgraft_lookup_result,
                                               .lookup_release = dgraft_lookup_release,
-                                              .scheduler = &scheduler};
+                                              .scheduler = &scheduler,
+                                              .needs_key = needs_key};
     return &system;
 }

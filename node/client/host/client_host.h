@@ -57,6 +57,8 @@ struct client_host {
     void (*tag_peer)(struct dgraft_transport *transport, dgraft_node_id member);
     /* May be NULL if the owner only calls dgraft_client_step. */
     const struct client_scheduler *scheduler;
+    /* Returns whether a client without a key must stay on loopback (without_key.h). NULL: it need not. */
+    bool (*needs_key)(void *context);
 };
 
 /* Reads "HOST:PORT" without asking a name server. Returns OK and the address if HOST is numeric; NOT_FOUND if it is a

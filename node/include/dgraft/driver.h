@@ -361,7 +361,9 @@ struct dgraft_driver_options {
     /* The directory's storage, if it is already open. It is transferred, even if opening the driver fails. NULL: the
      * driver opens it. */
     struct dgraft_storage *opened;
-    struct dgraft_transport *transport; /* retained until close; the driver adds the peers from the membership */
+    /* Retained until close; the driver adds the peers from the membership. Seal it (sealing.h), or open it with
+     * `loopback_only`. */
+    struct dgraft_transport *transport;
     /* The transport for clients, retained until close. The driver then refuses peers' frames on it, and clients' frames
      * on `transport`. NULL: clients use the peers' transport. */
     struct dgraft_transport *client_transport;

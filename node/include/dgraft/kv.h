@@ -64,9 +64,10 @@ enum dgraft_kv_end {
 };
 
 /* Opens a client. `servers` has 1 to 64 addresses "HOST:PORT", separated by commas, spaces or lines. One running member
- * is enough to find the others. `key_file` has the clients' key or the cluster's; NULL: the cluster has no key. Each
- * later call waits for `timeout_ms` at most; 0: 10,000. If `servers` begins with "tcp://", the client uses TCP. One
- * member with "udp+tcp://" in `listen` is then enough, because it relays to the others.
+ * is enough to find the others. `key_file` has the clients' key or the cluster's; NULL: the cluster has no key, and
+ * the servers must be on loopback, unless DGRAFT_WITHOUT_KEY=1 is set. Each later call waits for `timeout_ms` at most;
+ * 0: 10,000. If `servers` begins with "tcp://", the client uses TCP. One member with "udp+tcp://" in `listen` is then
+ * enough, because it relays to the others.
  *
  * Returns NULL on failure; errno is then EAGAIN if a thread could not be started. It looks up names, but contacts no
  * member, so the cluster need not run yet. */

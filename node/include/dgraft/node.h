@@ -36,7 +36,7 @@ struct dgraft_node_options {
     const char *listen;
     enum dgraft_carrier carrier;
     /* The cluster's key, the same on all nodes. Borrowed for the call. NULL: datagrams are neither encrypted nor
-     * authenticated. */
+     * authenticated, so the node listens and sends only on loopback, unless DGRAFT_WITHOUT_KEY=1 is set. */
     const struct dgraft_key *key;
     /* For transports other than udp: "HOST:PORT" of a UDP socket for clients. NULL: the same as `listen`, which must
      * not be ipc then. With "udp+tcp://" before the address, clients may also connect by TCP, at a port that the
@@ -173,8 +173,8 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_node_format_replacement(const char *di
 DGRAFT_MUST_USE enum dgraft_status dgraft_node_move(const char *directory, const char *addresses,
                                                     struct dgraft_members *members, struct dgraft_why *why);
 
-/* Opens the directory and the socket and starts the threads. Returns OK; CONFIG: the options cannot work; or another
- * error. After an error nothing stays open, and `why` has a sentence. */
+/* Opens the directory and the socket and starts the threads. Returns OK; CONFIG: the options cannot work; NO_KEY: an
+ * address beyond loopback needs `key`; or another error. After an error nothing stays open, and `why` has a sentence. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_node_open(const struct dgraft_node_options *options, struct dgraft_node **out,
                                                     struct dgraft_why *why);
 

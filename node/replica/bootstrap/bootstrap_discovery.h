@@ -79,6 +79,8 @@ struct discovery {
     struct discovery_peer peers[DGRAFT_MEMBERS_MAX];
     char stray[DISCOVERY_REASON_BYTES]; /* about a datagram with another key from an address that is not in the list */
 
+    bool loopback_only; /* there is no key, so members elsewhere are not asked */
+
     enum discovery_outcome outcome; /* never changes once it is not OPEN */
     uint64_t cluster;
     dgraft_index accepted_by; /* a commit index at which this one is a member; 0: the answer names none */

@@ -80,21 +80,29 @@ static enum dgraft_status open_channels(struct bootstrap_sockets *sockets,
     return status == DGRAFT_OK ? open_fragments(&sockets->own, sockets->discovery->sequence) : status;
 }
 
-static bool open_udp(const struct node_system *system, const char *listen, struct dgraft_transport **out,
+static struct dgraft_udp_options udp_options(const struct bootstrap_sockets *sockets, const char *listen)
+{
+    return (struct dgraft_udp_options){
+        .listen = listen, .receive_buffer_bytes = SOCKET_BYTES, .loopback_only = sockets->discovery->loopback_only};
+}
+
+static bool open_udp(const struct bootstrap_sockets *sockets, const char *listen, struct dgraft_transport **out,
                      struct dgraft_why *why)
 {
-    const struct dgraft_udp_options udp = {.listen = listen, .receive_buffer_bytes = SOCKET_BYTES};
-    return system->open_udp(system->context, &udp, out, why) == DGRAFT_OK;
+    const struct dgraft_udp_options udp = udp_options(sockets, listen);
+    return sockets->system->open_udp(sockets->system->context, &udp, out, why) == DGRAFT_OK;
 }
 
 static bool pair_with_bus(struct bootstrap_sockets *sockets, const struct bootstrap_sockets_options *options,
                           struct dgraft_why *why)
 {
     const struct dgraft_replica_carrier *carrier = options->carrier;
-    if (sockets->server != NULL && carrier->pair(options->listen, 0, &sockets->server, why) != DGRAFT_OK) {
+    const struct dgraft_udp_options listening = udp_options(sockets, options->listen);
+    const struct dgraft_udp_options dialing = udp_options(sockets, NULL);
+    if (sockets->server != NULL && carrier->pair(&listening, &sockets->server, why) != DGRAFT_OK) {
         return false;
     }
-    if (carrier->pair(NULL, 0, &sockets->client.transport, why) != DGRAFT_OK) {
+    if (carrier->pair(&dialing, &sockets->client.transport, why) != DGRAFT_OK) {
         return false;
     }
 
@@ -103,7 +111,7 @@ static bool pair_with_bus(struct bootstrap_sockets *sockets, const struct bootst
     for (uint32_t i = 0; i < sockets->discovery->count; i++) {
         const struct discovery_peer *peer = &sockets->discovery->peers[i];
         const enum dgraft_status status = client->ops->peer_add(client, peer->member->id, peer->address);
-        if (status != DGRAFT_OK) {
+        if (status != DGRAFT_OK && status != DGRAFT_STATUS_NO_KEY) { /* the discovery explains that one */
             (void)dgraft_why_set(why, status, "nng cannot use the address %s of member %u: %s", peer->address,
                                  peer->member->id,
                                  status == DGRAFT_STATUS_UNSUPPORTED ? "give it one that is not link-local"
@@ -117,8 +125,8 @@ static bool pair_with_bus(struct bootstrap_sockets *sockets, const struct bootst
 static bool open_sockets(struct bootstrap_sockets *sockets, const struct bootstrap_sockets_options *options,
                          struct dgraft_why *why)
 {
-    if (!open_udp(options->system, NULL, &sockets->client.transport, why) ||
-        (options->listen != NULL && !open_udp(options->system, options->listen, &sockets->server, why))) {
+    if (!open_udp(sockets, NULL, &sockets->client.transport, why) ||
+        (options->listen != NULL && !open_udp(sockets, options->listen, &sockets->server, why))) {
         return false;
     }
     sockets->forks.udp = options->system == dgraft_system_posix() ? sockets->server : NULL;

@@ -88,7 +88,7 @@ class Caller(Reopening):
     servers   "HOST:PORT,HOST:PORT", or a list of addresses. One running member is enough to find the others.
               After "tcp://", the caller uses TCP: one member with "udp+tcp://" in `listen` relays to all
     key_file  the callers' key, made by `raftctl key callers`; the clients' and the cluster's key work, too.
-              None: the cluster has no key
+              None: the cluster has no key, and the servers must be on loopback
     program   the members' option `program`. Members with another name reject the calls. None: any program
     timeout   how many seconds each call may take, queueing included, unless it has a `timeout` of its own
 

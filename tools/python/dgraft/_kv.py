@@ -97,7 +97,7 @@ class Client(Connected[PooledConnection]):
 
     servers   "HOST:PORT,HOST:PORT", or a list of addresses. One running member is enough to find the others.
               After "tcp://", the client uses TCP: one member with "udp+tcp://" in `listen` relays to all
-    key_file  the clients' key or the cluster's. None: the cluster has no key
+    key_file  the clients' key or the cluster's. None: the cluster has no key, and the servers must be on loopback
     timeout   how many seconds each call may take
 
     Making a client looks up names, but contacts no member; on failure it raises OpenError. Each call finds the leader,

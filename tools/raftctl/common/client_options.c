@@ -20,7 +20,10 @@ static const struct argp_option options[] = {
      "(default: "
      "$DGRAFT_SERVERS; if that is not set, the only raftd@NAME of this machine, with its key)",
      1},
-    {"key", 'k', "FILE", 0, "The clients' or the cluster's key, if the cluster has one (default: $DGRAFT_KEY)", 1},
+    {"key", 'k', "FILE", 0,
+     "The clients' or the cluster's key. A server beyond loopback needs it, unless DGRAFT_WITHOUT_KEY=1 is set "
+     "(default: $DGRAFT_KEY)",
+     1},
     {"timeout", 't', "SECONDS", 0,
      "Give up after this long, such as 5, 300ms or 2h (default: 10s; 1s for `status` and `serve`)", 1},
     {0},
@@ -162,7 +165,7 @@ struct client_engine *client_open(const char *program, const struct client_optio
     }
 
     (void)fprintf(stderr, "%s: %s\n", program, cli_escape_text(why, escaped, sizeof(escaped)));
-    *exit_code = status == DGRAFT_STATUS_ADDRESS ? EXIT_MISUSE : EXIT_FAILURE;
+    *exit_code = status == DGRAFT_STATUS_ADDRESS || status == DGRAFT_STATUS_NO_KEY ? EXIT_MISUSE : EXIT_FAILURE;
     return NULL;
 }
 

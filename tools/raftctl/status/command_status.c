@@ -219,6 +219,11 @@ int command_status(int argc, char **argv)
         }
     }
 
+    if (dgraft_client_withholding(client) != NULL) {
+        (void)fflush(stdout);
+        (void)fprintf(stderr, "%s: %s\n", argv[0], dgraft_client_withholding(client));
+    }
+
     const bool is_unfinished = arguments.waits && judged.healthy && status_members_are_changing(&judged);
     if (is_unfinished) {
         (void)fflush(stdout);

@@ -31,6 +31,7 @@ struct dgraft_bus {
     nng_listener listener;
     char *listen_name; /* HOST:PORT, if HOST is a name; otherwise NULL */
     const char *listen_scheme;
+    bool loopback_only; /* as in struct dgraft_bus_options */
     uint64_t poll_at_ms;
     struct dgraft_transport_stats stats;
     struct bus_links links;
@@ -46,16 +47,25 @@ static const struct dgraft_bus *bus_of_const(const struct dgraft_transport *tran
     return (const struct dgraft_bus *)(const void *)transport;
 }
 
+static bool may_use(const struct dgraft_bus *bus, const char *url)
+{
+    return !bus->loopback_only || dgraft_bus_url_is_loopback(url);
+}
+
 /* Dials a peer, unless it has this address already. */
 static enum dgraft_status place(struct dgraft_bus *bus, dgraft_node_id id, const char *url)
 {
+    if (!may_use(bus, url)) {
+        return DGRAFT_STATUS_NO_KEY;
+    }
+
     const char *in_use = dgraft_bus_url_in_use(&bus->transport, id);
     if (in_use != NULL && strcmp(in_use, url) == 0) {
         return DGRAFT_OK;
     }
     bus->url_changes++;
     const enum dgraft_status status = dgraft_bus_links_dial(&bus->links, id, url);
-    return id > bus->links.self ? status : DGRAFT_OK; /* in all versions, a peer with a smaller id dials this node */
+    return id > bus->links.self ? status : DGRAFT_OK; /* a peer with a smaller id dials this node */
 }
 
 /* Reads the address at which this node listens. Returns false if that is not HOST:PORT. */
@@ -91,7 +101,7 @@ static void follow_host(struct dgraft_bus *bus, const struct dgraft_address *add
     nng_listener listener;
 
     dgraft_bus_url_join(bus->listen_scheme, address, url);
-    if (!own_address(bus, &gone) || !dgraft_udp_host_moved(&gone, address) ||
+    if (!may_use(bus, url) || !own_address(bus, &gone) || !dgraft_udp_host_moved(&gone, address) ||
         dgraft_nng_listen(bus->links.listening->handle, url, &bus->links.tls, &listener, why, sizeof why) !=
             DGRAFT_OK) {
         return;
@@ -375,6 +385,9 @@ static enum dgraft_status start_listening(struct dgraft_bus *bus, const char *li
     if (status != DGRAFT_OK) {
         return status;
     }
+    if (!may_use(bus, url)) {
+        return dgraft_refuse_to_listen(listen, why, why_bytes);
+    }
 
     status = dgraft_nng_listen(bus->links.listening->handle, url, &bus->links.tls, &bus->listener, why, why_bytes);
     if (status != DGRAFT_OK) {
@@ -416,6 +429,7 @@ enum dgraft_status dgraft_bus_open(const struct dgraft_bus_options *options, str
                                                .one_send_for_all = true,
                                                .overhears = true,
                                                .on_way_max = BUS_QUEUE_MESSAGES};
+    bus->loopback_only = options->loopback_only;
     snprintf(bus->local, sizeof bus->local, "nowhere");
     status = options->listen != NULL ? start_listening(bus, options->listen, why, why_bytes) : DGRAFT_OK;
     if (status != DGRAFT_OK) {

@@ -111,6 +111,17 @@ enum dgraft_status dgraft_bus_url(const char *text, enum dgraft_udp_port port, c
     return status;
 }
 
+bool dgraft_bus_url_is_loopback(const char *url)
+{
+    struct dgraft_address address;
+    if (is_name(url)) {
+        return true;
+    }
+
+    (void)take_scheme(&url);
+    return dgraft_udp_read_numbers(url, AF_UNSPEC, &address) == DGRAFT_OK && dgraft_address_is_loopback(&address);
+}
+
 enum dgraft_status dgraft_bus_url_beside(char url[BUS_URL_BYTES], char *why, size_t why_bytes)
 {
     static const char suffix[] = "-survey";

@@ -19,6 +19,9 @@ enum dgraft_status dgraft_bus_peer_url(const char *text, char url[BUS_URL_BYTES]
                                        const char **host_port);
 void dgraft_bus_url_join(const char *scheme, const struct dgraft_address *address, char url[BUS_URL_BYTES]);
 
+/* Returns whether such a URL stays on this machine: it has a loopback address, or is one of ipc or inproc. */
+bool dgraft_bus_url_is_loopback(const char *url);
+
 /* Returns the URL of a bus's peer, NULL: unknown; and how often any of them has changed. */
 const char *dgraft_bus_url_in_use(const struct dgraft_transport *transport, dgraft_node_id id);
 uint64_t dgraft_bus_url_changes(const struct dgraft_transport *transport);

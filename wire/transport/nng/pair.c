@@ -212,7 +212,9 @@ enum dgraft_status dgraft_pair_open(const struct pair_options *options, struct d
         return DGRAFT_STATUS_ADDRESS;
     }
 
-    const struct dgraft_bus_options bus = {.listen = options->listen != NULL ? address : NULL, .self = options->self};
+    const struct dgraft_bus_options bus = {.listen = options->listen != NULL ? address : NULL,
+                                           .self = options->self,
+                                           .loopback_only = options->loopback_only};
     struct dgraft_transport *members = NULL;
     const enum dgraft_status status = options->open(&bus, &members, why, why_bytes);
     if (status != DGRAFT_OK) {

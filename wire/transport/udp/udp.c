@@ -22,8 +22,30 @@ static void forget(struct dgraft_udp *udp, dgraft_node_id id)
     udp->group.answered &= others;
 }
 
+/* Leaves a peer without an address, so that it gets no probes and no relayed requests either. */
+static void keep_out(struct dgraft_udp *udp, dgraft_node_id id, const struct dgraft_address *address)
+{
+    char text[80];
+    udp->peers[id - 1].size = 0;
+    forget(udp, id);
+    dgraft_udp_path_end(udp);
+
+    if (!dgraft_node_set_has(udp->beyond_loopback, id)) {
+        udp->beyond_loopback |= dgraft_node_set_of(id);
+        dgraft_address_text(address, text, sizeof text);
+        dgraft_udp_report(udp, "there is no key, so nothing is sent to node %u at %s: " WITHOUT_KEY_REMEDY,
+                          (unsigned)id, text);
+    }
+}
+
 static void place(struct dgraft_udp *udp, dgraft_node_id id, const struct dgraft_address *address)
 {
+    if (!dgraft_udp_may_use(udp, address)) {
+        keep_out(udp, id, address);
+        return;
+    }
+
+    udp->beyond_loopback &= ~dgraft_node_set_of(id);
     udp->peers[id - 1] = *address;
     udp->peers[id - 1].local = 0; /* it may be the source of a datagram */
     forget(udp, id);
@@ -298,6 +320,9 @@ static enum dgraft_status listen_open(struct dgraft_udp *udp, const char *listen
     if (status != DGRAFT_OK) {
         return status;
     }
+    if (!dgraft_udp_may_use(udp, &address)) {
+        return dgraft_refuse_to_listen(listen, why, why_bytes);
+    }
 
     struct sockaddr_in6 local;
     memcpy(&local, address.bytes, address.size);
@@ -378,6 +403,10 @@ enum dgraft_status dgraft_udp_open(const struct dgraft_udp_options *options, str
         return DGRAFT_STATUS_ADDRESS;
     }
 
+    if (options->loopback_only && options->multicast != NULL) {
+        return dgraft_refuse_to_listen(options->multicast, why, why_bytes);
+    }
+
     struct dgraft_udp *udp = sparse_calloc(1, sizeof *udp);
     uint8_t *arena = sparse_malloc(UDP_SEND_ARENA_BYTES);
     if (udp == NULL || arena == NULL || !dgraft_udp_inbox_open(&udp->in)) {
@@ -387,6 +416,7 @@ enum dgraft_status dgraft_udp_open(const struct dgraft_udp_options *options, str
         return DGRAFT_STATUS_NO_MEMORY;
     }
 
+    udp->loopback_only = options->loopback_only;
     enum dgraft_status status =
         listen != NULL ? listen_open(udp, listen, why, why_bytes) : client_open(udp, why, why_bytes);
     if (status != DGRAFT_OK) {

@@ -11,6 +11,7 @@
 #include "pieces.h"
 #include "tcp.h"
 #include "udp_names.h"
+#include "without_key.h"
 
 #include <dgraft/transport.h>
 
@@ -187,6 +188,8 @@ struct dgraft_udp {
                                                         names */
     dgraft_node_id self;                             /* 0: unknown */
     bool serves;                                     /* it listens, so it may be a peer */
+    bool loopback_only;                              /* as in struct dgraft_udp_options */
+    dgraft_node_set beyond_loopback;                 /* peers that have no address because of that, and were reported */
     char *listen_name;                               /* HOST:PORT, if HOST is a name; otherwise NULL */
     unsigned listen_rounds;                          /* rounds since the address of the socket was checked */
     unsigned listen_misses;                          /* checks in a row in which the host did not have it */
@@ -217,6 +220,12 @@ static inline struct dgraft_udp *dgraft_udp_of(struct dgraft_transport *transpor
 static inline const struct dgraft_udp *dgraft_udp_of_const(const struct dgraft_transport *transport)
 {
     return (const struct dgraft_udp *)(const void *)transport;
+}
+
+/* Returns whether the transport may listen at an address, or exchange datagrams with it. */
+static inline bool dgraft_udp_may_use(const struct dgraft_udp *udp, const struct dgraft_address *address)
+{
+    return !udp->loopback_only || dgraft_address_is_loopback(address);
 }
 
 /* Returns the descriptor that polls readable when a datagram has arrived by UDP. */

@@ -36,6 +36,11 @@ static void receivers_add(struct dgraft_udp *udp, struct receivers *list, const 
 {
     struct sockaddr_in four;
     struct sockaddr_in6 *to = &list->items[list->count];
+    if (!dgraft_udp_may_use(udp, address)) {
+        udp->stats.send_failures++;
+        return;
+    }
+
     if (address->size == sizeof four) {
         memcpy(&four, address->bytes, sizeof four);
         if (four.sin_family == AF_INET && udp->family == AF_INET) {

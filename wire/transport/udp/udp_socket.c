@@ -67,14 +67,6 @@ void dgraft_udp_options_set(struct dgraft_udp *udp, uint32_t receive_buffer_byte
     udp->stats.send_buffer_bytes = dgraft_udp_buffer_ask(fd, SO_SNDBUF, SO_SNDBUFFORCE, send);
 }
 
-static bool is_loopback(const struct sockaddr_in6 *address)
-{
-    struct sockaddr_in four;
-    memcpy(&four, address, sizeof four);
-    return address->sin6_family == AF_INET ? ntohl(four.sin_addr.s_addr) >> 24 == IN_LOOPBACKNET
-                                           : IN6_IS_ADDR_LOOPBACK(&address->sin6_addr);
-}
-
 /* Returns a new socket at an address; -1: that is impossible, and errno says why. */
 static int open_at(const struct sockaddr_in6 *address, socklen_t size)
 {
@@ -107,11 +99,7 @@ bool dgraft_udp_host_has(const struct dgraft_address *address)
 
 bool dgraft_udp_host_moved(const struct dgraft_address *from, const struct dgraft_address *to)
 {
-    struct sockaddr_in6 old = {0};
-    struct sockaddr_in6 new = {0};
-    memcpy(&old, from->bytes, from->size);
-    memcpy(&new, to->bytes, to->size);
-    return (is_loopback(&old) || !is_loopback(&new)) && dgraft_udp_host_has(to);
+    return (dgraft_address_is_loopback(from) || !dgraft_address_is_loopback(to)) && dgraft_udp_host_has(to);
 }
 
 static bool local_address(const struct dgraft_udp *udp, struct dgraft_address *out)
@@ -164,9 +152,12 @@ void dgraft_udp_listen_move(struct dgraft_udp *udp, const struct dgraft_address 
 {
     struct dgraft_address gone;
     struct sockaddr_in6 local = {0};
+    if (!dgraft_udp_may_use(udp, address) || !local_address(udp, &gone) || !dgraft_udp_host_moved(&gone, address)) {
+        return;
+    }
+
     memcpy(&local, address->bytes, address->size);
-    const int fd =
-        local_address(udp, &gone) && dgraft_udp_host_moved(&gone, address) ? open_at(&local, address->size) : -1;
+    const int fd = open_at(&local, address->size);
     if (fd < 0) {
         return;
     }
