@@ -40,6 +40,8 @@ dgraft_add_script(sim/twice ci 5 tests/protocol/sim/twice $<TARGET_FILE:dgraft_s
 dgraft_add_script(python ci 150 tests/delivery/python/run ${build} NEEDS dgraft_shared raftd raftctl)
 dgraft_add_test(system/relays SCRIPT TIER ci COMMAND tests/system/callers/relays.py ${build} OnePort
     NEEDS dgraft_shared raftd raftctl PROPERTIES COST 15)
+dgraft_add_script(network/keys ci 5 ${if_permitted} ${namespaces} -- tests/system/network/run --build ${build}
+    no_key_listens_only_on_loopback no_key_sends_to_no_peer no_key_asks_no_server NEEDS raftd raftctl)
 dgraft_add_script(compat ci 200 tests/delivery/compat/run --build ${build}
     NEEDS ${installed} PROPERTIES PROCESSORS 2 TIMEOUT ${DGRAFT_LONG_HANG_SECONDS})
 

@@ -39,6 +39,8 @@ bool dgraft_client_socket_fragments(const struct client_engine *client, const st
 /* Returns false if nothing was sent. */
 bool dgraft_client_socket_send(struct client_engine *client, const struct client_request *request,
                                const struct dgraft_address *to, dgraft_time_ns now_ns);
+/* The same for a datagram that belongs to no request. Nothing else may send on the socket. */
+bool dgraft_client_socket_send_datagram(struct client_engine *client, const struct dgraft_outgoing *outgoing);
 
 /* Stops sending a request that has ended. A transfer that has begun goes on if others to that server are under way. */
 void dgraft_client_socket_cancel(struct client_engine *client, const struct client_request *ended);

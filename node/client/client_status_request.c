@@ -39,7 +39,7 @@ static void send_status_request(struct client_engine *client, const struct dgraf
         .address = *to, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = pieces, .piece_count = 2};
     outgoing.address.key = key_name;
     expect_answer(client);
-    (void)client->socket.transport->ops->send(client->socket.transport, &outgoing);
+    (void)dgraft_client_socket_send_datagram(client, &outgoing);
 }
 
 void dgraft_client_status_request(struct client_engine *client, unsigned index, unsigned address, uint32_t key_name)

@@ -10,6 +10,9 @@
     "make a key with `raftctl key new FILE` and give it to all members and clients, or set DGRAFT_WITHOUT_KEY=1 if "   \
     "you trust the network"
 
+/* Takes the id and the address of a peer beyond loopback. */
+#define WITHOUT_KEY_PEER_FORMAT "there is no key, so nothing is sent to node %u at %s: " WITHOUT_KEY_REMEDY
+
 /* Returns whether the environment allows the network without a key. */
 bool dgraft_key_is_waived(void);
 

@@ -12,6 +12,7 @@
 #include "moved_members.h"
 #include "peers_parts.h"
 #include "sessions.h"
+#include "without_key.h"
 
 #include <assert.h>
 #include <remedies.h>
@@ -50,6 +51,11 @@ static void reach(struct peers *peers, dgraft_node_id id, const char *address)
                             "again and again",
                             id, address);
         }
+        return;
+    }
+    if (status == DGRAFT_STATUS_NO_KEY) {
+        members->reached |= dgraft_node_set_of(id); /* as a node that is down: the others go on */
+        dgraft_base_log(peers->base, DGRAFT_LOG_ERROR, WITHOUT_KEY_PEER_FORMAT, id, address);
         return;
     }
     if (status == DGRAFT_STATUS_UNSUPPORTED) {

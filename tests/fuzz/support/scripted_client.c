@@ -264,6 +264,12 @@ bool dgraft_client_status_refused(const struct client_engine *client)
     return false;
 }
 
+const char *dgraft_client_withholding(const struct client_engine *client)
+{
+    (void)client;
+    return NULL;
+}
+
 const char *dgraft_client_silence(const struct client_engine *client)
 {
     (void)client;

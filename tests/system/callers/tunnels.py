@@ -159,6 +159,8 @@ class Balanced(Scene):
 
     def test_kv_and_backups_follow_the_leader(self):
         nodes = self.enterContext(Nodes(BUILD / "tools/raftctl/raftctl", BUILD / "tools/raftd/raftd"))
+        os.environ["DGRAFT_WITHOUT_KEY"] = "1"
+        self.addCleanup(os.environ.pop, "DGRAFT_WITHOUT_KEY")
 
         def start(n):
             nodes.start(n, "--listen", f"udp+tcp://0.0.0.0:700{n}", "--election-timeout", 500)

@@ -205,6 +205,13 @@ int command_status(int argc, char **argv)
 
     judged.is_for_json = arguments.json;
     status_verdict(&judged, dgraft_client_silence(client), verdict, sizeof(verdict));
+
+    /* Members that were not asked look down, and the advice for those would be wrong. */
+    const char *withholding = judged.healthy ? NULL : dgraft_client_withholding(client);
+    if (withholding != NULL) {
+        (void)snprintf(verdict, sizeof verdict, "not healthy: %s", withholding);
+    }
+
     if (arguments.json) {
         print_json(view, verdict, &judged, arguments.measures ? &slow : NULL);
     } else {
@@ -212,16 +219,11 @@ int command_status(int argc, char **argv)
         if (slow.count > 0) {
             slow_print(&slow, stdout);
         }
-        if (isatty(STDOUT_FILENO)) {
+        if (isatty(STDOUT_FILENO) && withholding == NULL) {
             status_verdict_print(&judged, dgraft_client_silence(client), stdout);
         } else { /* scripts read the last line */
             (void)printf("%s\n", verdict);
         }
-    }
-
-    if (dgraft_client_withholding(client) != NULL) {
-        (void)fflush(stdout);
-        (void)fprintf(stderr, "%s: %s\n", argv[0], dgraft_client_withholding(client));
     }
 
     const bool is_unfinished = arguments.waits && judged.healthy && status_members_are_changing(&judged);

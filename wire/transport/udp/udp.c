@@ -33,8 +33,7 @@ static void keep_out(struct dgraft_udp *udp, dgraft_node_id id, const struct dgr
     if (!dgraft_node_set_has(udp->beyond_loopback, id)) {
         udp->beyond_loopback |= dgraft_node_set_of(id);
         dgraft_address_text(address, text, sizeof text);
-        dgraft_udp_report(udp, "there is no key, so nothing is sent to node %u at %s: " WITHOUT_KEY_REMEDY,
-                          (unsigned)id, text);
+        dgraft_udp_report(udp, WITHOUT_KEY_PEER_FORMAT, (unsigned)id, text);
     }
 }
 

@@ -119,6 +119,7 @@ Test(ipv4, in_a_directory_keeps_its_meaning_but_options_are_checked)
     wrong[0].listen = octal;
     wrong[1].addresses = "1=127.1:7001";
     wrong[2].multicast = "239.1:7002";
+    cr_assert_eq(setenv("DGRAFT_WITHOUT_KEY", "1", 1), 0); /* for the group */
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
         cr_assert_neq(dgraft_node_open(&wrong[i], &node, &why), DGRAFT_OK, "%zu", i);
         cr_assert_not_null(strstr(why.text, SENTENCE), "%s", why.text);

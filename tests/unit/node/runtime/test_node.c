@@ -74,6 +74,7 @@ static void choose_addresses(void)
             (void)snprintf(text, sizeof text, "ipc:///proc/self/cwd/%s/socket%u", base, i);
         } else if (road == OVER_GROUP) {
             find_shared_address(&shared_port, text, sizeof text);
+            cr_assert_eq(setenv("DGRAFT_WITHOUT_KEY", "1", 1), 0); /* a group needs that, or a key */
         } else {
             (void)own_address(text, 7001 + i);
         }

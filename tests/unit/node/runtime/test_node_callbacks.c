@@ -192,6 +192,7 @@ static void fork_in_callback(const char *multicast)
         .listen = "127.0.0.1:0",
         .multicast = multicast,
         .machine = {.apply = apply, .snapshot = snapshot, .restore = restore_and_fork}};
+    cr_assert_eq(setenv("DGRAFT_WITHOUT_KEY", "1", 1), 0); /* for the group */
     open_node(&options);
     commit();
     cr_assert_eq(dgraft_node_snapshot(node), DGRAFT_OK);
