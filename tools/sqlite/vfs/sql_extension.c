@@ -108,15 +108,9 @@ int sqlite3_dgraftsqlite_init(sqlite3 *db, char **error, const sqlite3_api_routi
 
 int dgraft_sqlite_register(int make_default)
 {
-    static const sqlite3_api_routines linked = {.file_control = sqlite3_file_control,
-                                                .libversion_number = sqlite3_libversion_number,
-                                                .log = sqlite3_log,
-                                                .mprintf = sqlite3_mprintf,
-                                                .uri_boolean = sqlite3_uri_boolean,
-                                                .uri_key = sqlite3_uri_key,
-                                                .uri_parameter = sqlite3_uri_parameter,
-                                                .vfs_find = sqlite3_vfs_find,
-                                                .vfs_register = sqlite3_vfs_register};
+#define LINK(name) .name = sqlite3_##name,
+    static const sqlite3_api_routines linked = {SQL_FUNCTIONS_OF_EXTENSION(LINK)};
+#undef LINK
     sql_process_lock();
     const sqlite3_api_routines *api = sqlite3_api != NULL ? sqlite3_api : &linked;
     sql_process_unlock();
