@@ -1,10 +1,11 @@
 """How a program comes to use the extension, and what happens if it misses."""
 
 import os
+import shutil
 import sys
 from pathlib import Path
 
-from harness import run
+from harness import member_list, run
 from sql_rig import EXTENSION, PRELOAD, Case
 
 PRELOADED = os.environ | {"LD_PRELOAD": str(PRELOAD)}
@@ -22,6 +23,18 @@ for _ in range(2):
     sqlite.sqlite3_shutdown()
 """
 
+# It loads SQLCipher as a module would be loaded, and then uses the system's SQLite, too.
+ENCRYPTING = """
+import ctypes
+cipher = ctypes.CDLL("libsqlcipher.so.0")
+db = ctypes.c_void_p()
+assert cipher.sqlite3_open(b"vault", ctypes.byref(db)) == 0
+assert cipher.sqlite3_exec(db, b"PRAGMA key = 'word'; CREATE TABLE t AS SELECT 'secret' x", None, None, None) == 0
+cipher.sqlite3_close(db)
+import sqlite3
+sqlite3.connect("m1", isolation_level=None).execute("INSERT INTO t VALUES (1)")
+"""
+
 
 class GettingIn(Case):
     def refused(self, worker, name):
@@ -33,6 +46,23 @@ class GettingIn(Case):
         for name in "m1", "file:m1?vfs=dgraft":
             self.assertEqual(run(sys.executable, "-c", DEEPLY_BOUND, name, env=PRELOADED).split(), ["0"] * 4)
         self.assertEqual(member.sql("SELECT count(*) FROM t"), [4])
+
+    def test_preloading_leaves_a_module_its_own_sqlite(self):
+        member = self.alone()
+        run(sys.executable, "-c", ENCRYPTING, env=PRELOADED)
+        self.assertNotRegex(Path("vault").read_bytes(), b"SQLite|secret")
+        self.assertEqual(member.sql("SELECT x FROM t"), [1])
+
+    def test_preloading_adds_no_global_symbol(self):
+        for symbol in "sqlite3_open", "sqlite3_exec", "dgraft_sqlite_register":
+            run(sys.executable, "-c", f"import ctypes; assert not hasattr(ctypes.CDLL(None), {symbol!r})",
+                env=PRELOADED)
+
+    def test_preloading_without_the_extension_ends_the_program(self):
+        shutil.copy(PRELOAD, "preload.so")
+        said = run("env", "LD_PRELOAD=./preload.so", "sqlite3", "plain", "CREATE TABLE t(x)", code=127)
+        self.assertIn("libdgraft_sqlite.so.0", said)
+        self.assertFalse(Path("plain").exists())
 
     def test_a_preloaded_program_may_also_load_the_extension(self):
         run("sqlite3", "-bail", "-cmd", f".load {EXTENSION}", "-cmd", ".open file:m1?id=1&election_timeout_ms=50",
@@ -52,10 +82,19 @@ class GettingIn(Case):
         self.refused(worker, "file:typo?vfs=dgraft")
         self.refused(worker, str(Path("file:m1").resolve()))
         self.refused(worker, "m1?vfs=dgraft")
+        for parameters in f"id=1&members={member_list(1)}", "listen=127.0.0.1:1", "keep_log=1h", "local=1", "guest=1":
+            self.refused(worker, f"file:m1?{parameters}")
         self.assertEqual(list(Path().iterdir()), [])
+
+    def test_a_plain_file_opens_unless_its_uri_asks_for_replication(self):
+        worker = self.worker()
+        Path("empty").touch()
         for name in "old", "./file:old":
             run("sqlite3", name, "CREATE TABLE t AS SELECT 1 x")
-        for name in "file:old?vfs=dgraft", "./file:old":
+        for name in "old", "empty":
+            self.refused(worker, f"file:{name}?vfs=dgraft")
+            self.refused(worker, f"file:{name}?id=1&members={member_list(1)}")
+        for name in "file:old?local=1&key=word", "./file:old":
             worker(f"db = connect({name!r})")
             worker.sql("ATTACH 'new' AS new", "CREATE TABLE IF NOT EXISTS new.u(x)")
             self.assertEqual(worker.sql("SELECT x FROM t"), [1])

@@ -148,7 +148,7 @@ class Import(Case):
             code = subprocess.run(IMPORT, env=os.environ | killer, capture_output=True, check=False).returncode
             if Path("m1").read_bytes().startswith(b"SQLite"):
                 self.assertEqual(code, -signal.SIGKILL)
-                reader(f"db = connect('file:{Path.cwd()}/m1?vfs=dgraft')")
+                reader(f"db = connect('file:{Path.cwd()}/m1')")
                 self.assertEqual(reader.sql(COUNT), [50])
                 reader("db.close()")
                 run(*IMPORT)
