@@ -130,9 +130,9 @@ sql() {
     LD_PRELOAD=$1/lib/libdgraft_sqlite_preload.so sqlite3 -bail -init /dev/null "file:$2" "${@:3}"
 }
 
-# serve_sqlite N PREFIX [OPTION...]: runs the member of the database mN.
+# serve_sqlite N PREFIX [OPTION...]: runs the member of the database mN, which need not have a key.
 serve_sqlite() {
-    launch "$1" "$2/bin/dgraft-sqlite" serve "m$1" "${@:3}"
+    DGRAFT_WITHOUT_KEY=1 launch "$1" "$2/bin/dgraft-sqlite" serve "m$1" "${@:3}"
 }
 
 # holds N CONDITION: on the status of node N.

@@ -8,7 +8,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 source "$here/../../system/cluster/fixed_addresses.sh"
 # shellcheck source=tests/delivery/compat/common.sh
 source "$here/common.sh"
-export LC_ALL=C
+export LC_ALL=C DGRAFT_WITHOUT_KEY=1
 prefix=$(realpath "$1")
 PATH=$prefix/bin:$PATH
 cd "$work"

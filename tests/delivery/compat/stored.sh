@@ -233,7 +233,7 @@ check() {
     continued) check_both_versions n1/log-* ;;
     outgrown) check_both_versions n1/kept/log-* ;;
     restored | suspect | unsaved | replaced | aside | callers | stream | allocated | torn) "check_$1" ;;
-    sqlite | stranded) "check_$1" 2> >(grep -v 'there is no key' >&2) ;;
+    sqlite | stranded) DGRAFT_WITHOUT_KEY=1 "check_$1" 2> >(grep -v 'there is no key' >&2) ;;
     bookmark) reports 'count 7 applied 1 loaded 0' add report ;;
     lost)
         reports 'count 3 applied 1 loaded 1' report

@@ -7,6 +7,7 @@ import tempfile
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
+from unittest import mock
 
 import dgraft
 
@@ -70,6 +71,7 @@ class In32Bits(unittest.TestCase):
                     replica.save(timeout=60)
 
     def test_each_member_of_a_database_reads_what_the_others_wrote(self):
+        self.enterContext(mock.patch.dict(os.environ, DGRAFT_WITHOUT_KEY='1'))
         with closing(sqlite3.connect(':memory:')) as loader:
             loader.enable_load_extension(True)
             loader.load_extension(os.environ['EXTENSION'])

@@ -27,6 +27,8 @@ BEHIND_RELAY = 7010  # the base port of members whose listed addresses the relay
 NOT_DONE, UNKNOWN = "SQLITE_IOERR_LOCK", "SQLITE_IOERR_FSYNC"
 DAY_MS = 86400000
 
+os.environ["DGRAFT_WITHOUT_KEY"] = "1"  # many tests give `members` and no key
+
 
 def uri(name="m1", **settings):
     """Calls wait long unless a test says otherwise, because the machine may be busy."""
@@ -136,6 +138,10 @@ class Case(harness.Case):
     def worker(self, *arguments, **options):
         return self.spawn(sys.executable, "-B", HERE / "sql_worker.py", EXTENSION, *arguments, kind=Worker,
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=self.environment, **options)
+
+    def require_keys(self):
+        """Gives later workers the environment of a user, who has not waived the key."""
+        del self.environment["DGRAFT_WITHOUT_KEY"]
 
     def stop_log_time(self):
         """Stops the log's time for later workers, so that no delay costs a writer its write token."""

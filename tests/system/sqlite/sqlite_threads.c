@@ -8,6 +8,7 @@
 #include <pthread.h>
 #include <sqlite3.h>
 #include <stdatomic.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -102,6 +103,7 @@ int main(void)
     int status = 1;
     temp_directory_make(directory);
     CHECK(chdir(directory) == 0, "%s", directory);
+    CHECK(setenv("DGRAFT_WITHOUT_KEY", "1", 1) == 0, "the environment");
     if (fork() == 0) {
         run_cluster();
         return 0;

@@ -5,6 +5,7 @@
 #include "only_voter.h"
 #include "replica_bookmark.h"
 #include "snapshot_state.h"
+#include "without_key.h"
 
 #include <dgraft/log_walk.h>
 #include <dgraft/sealing.h>
@@ -410,6 +411,11 @@ FAKE(struct dgraft_replica *, dgraft_open_replica, const struct dgraft_replica_o
 }
 
 /* Simulated machines have no key files. */
+FAKE(bool, dgraft_key_is_waived, void)
+{
+    return true;
+}
+
 FAKE(enum dgraft_status, dgraft_keys_read, const char *path, struct dgraft_key *out, struct dgraft_key *other,
      char *why, size_t why_bytes)
 {

@@ -46,6 +46,7 @@ static int open_stub(struct sql_link *link)
 /* What a search has learned about this process. */
 struct search {
     bool may_start;
+    bool lacks_key;           /* and has not logged that yet */
     uint64_t no_address_ns;   /* when a start has first failed for its address; 0: none has */
     struct sql_why as_member; /* why it is not the member */
 };
@@ -54,6 +55,11 @@ struct search {
 static int try_start(const struct sql_start *start, struct sql_queue **queue, struct search *search)
 {
     const int code = search->may_start ? sql_member_find(start, queue, &search->as_member) : SQLITE_PERM;
+    if (code == SQL_NO_KEY) { /* a guest needs none */
+        search->may_start = false;
+        search->lacks_key = true;
+        return SQLITE_PERM;
+    }
     if (code != SQL_NO_ADDRESS) {
         return code;
     }
@@ -83,6 +89,11 @@ static int try_member(struct sql_link *link, const struct sql_start *start, int 
     }
 
     const int code = sql_guest_open(link->directory, stub, link->access, &link->guest, &as_guest);
+    if (code == SQL_MEMBER_GONE && search->lacks_key) { /* the wait for a member may last a day */
+        search->lacks_key = false;
+        sql_explain(&link->why, "waiting for another process to be the member, because %s", search->as_member.text);
+        sql_log(SQLITE_WARNING, link->path, link->why.text);
+    }
     if (code == SQL_MEMBER_GONE) {
         return SQL_FAIL(&link->why, found == SQLITE_BUSY ? found : code, "%s; %s", as_guest.text,
                         search->as_member.text);

@@ -44,8 +44,8 @@ struct sql_member {
     bool runs;           /* under the process's lock */
     bool may_be_lost;    /* it has started without a directory, and with `directory_lost` */
     bool serves;
-    bool lacks_address; /* its start has failed for that reason */
-    unsigned wait_ms;   /* from its stub file */
+    enum dgraft_status refusal; /* why its replica has not opened */
+    unsigned wait_ms;           /* from its stub file */
     int lock;
     struct stat identity; /* of the directory */
     struct sql_last_commit last_commit;
@@ -373,8 +373,7 @@ static void open_replica(struct sql_member *member, struct dgraft_replica_option
              sql_reserve_lend_to_start(&machine->reserve, attempt++));
     if (cluster->replica == NULL) {
         sql_explain(why, "%s", cause.text);
-        member->lacks_address = cause.code == DGRAFT_STATUS_ADDRESS || cause.code == DGRAFT_STATUS_ADDRESS_IN_USE ||
-                                cause.code == DGRAFT_STATUS_NETWORK;
+        member->refusal = cause.code;
     }
 }
 
@@ -502,6 +501,12 @@ static void *tend_member(void *argument)
     return NULL;
 }
 
+static bool is_about_address(enum dgraft_status refusal)
+{
+    return refusal == DGRAFT_STATUS_ADDRESS || refusal == DGRAFT_STATUS_ADDRESS_IN_USE ||
+           refusal == DGRAFT_STATUS_NETWORK;
+}
+
 static int start_member(const struct sql_start *start, int lock, struct sql_queue **queue, struct sql_why *why)
 {
     struct sql_member *member = calloc(1, sizeof *member);
@@ -521,9 +526,12 @@ static int start_member(const struct sql_start *start, int lock, struct sql_queu
     const bool opened = open_with_stub(member, start, why);
     sql_startup_end(startup);
     if (!opened) {
-        const int code = restarts && member->lacks_address ? SQL_NO_ADDRESS : SQLITE_CANTOPEN;
+        const enum dgraft_status refusal = member->refusal;
         free(member);
-        return code;
+        if (refusal == DGRAFT_STATUS_NO_KEY) {
+            return SQL_NO_KEY;
+        }
+        return restarts && is_about_address(refusal) ? SQL_NO_ADDRESS : SQLITE_CANTOPEN;
     }
 
     start_closer();
@@ -591,6 +599,20 @@ static bool lacks_key(const struct sql_start *start, struct sql_why *why)
     return lacks;
 }
 
+/* A stub file that cannot be read has no settings here. The start reports that fault. */
+bool sql_member_check_key(const struct sql_start *start, struct sql_why *why)
+{
+    struct sql_stub stored = {{NULL}};
+    if (!sql_stub_read(start->path, &stored, why)) {
+        sql_stub_clear(&stored);
+    }
+
+    const struct sql_stub stub = sql_stub_corrected(&stored, start->corrections);
+    const bool is_allowed = sql_stub_check_key(&stub, why);
+    sql_stub_clear(&stored);
+    return is_allowed;
+}
+
 /* Root does not make the directory for another user's stub file, because that user could then never be the member. */
 int sql_member_find(const struct sql_start *start, struct sql_queue **queue, struct sql_why *why)
 {
@@ -613,6 +635,9 @@ int sql_member_find(const struct sql_start *start, struct sql_queue **queue, str
     /* The lock is free for a moment during a handover, and a program must not take it before `serve` does. */
     if (!start->serves && sql_claim_is_held(directory)) {
         return SQL_FAIL(why, SQLITE_BUSY, "`" SQL_PROGRAM " serve` is about to be the member");
+    }
+    if (!sql_member_check_key(start, why)) {
+        return SQL_NO_KEY;
     }
     if (!check_data(start, directory, why)) {
         return SQLITE_CANTOPEN;

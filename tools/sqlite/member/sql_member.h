@@ -15,6 +15,7 @@ struct sql_start {
 };
 
 #define SQL_NO_ADDRESS SQLITE_PROTOCOL
+#define SQL_NO_KEY     SQLITE_AUTH
 
 /* Finds or starts this process's member, and sets *queue, which is never freed. After these failures, another process
  * may be or become the member:
@@ -22,8 +23,12 @@ struct sql_start {
  *   SQLITE_BUSY     another process or thread has the lock or a claim
  *   SQLITE_PERM     the directory belongs to another user, who could not use this user's files; or a member has run
  *                   there, and this process cannot read its key
- *   SQL_NO_ADDRESS  a member has run there, and this process has tried in vain to use its address */
+ *   SQL_NO_ADDRESS  a member has run there, and this process has tried in vain to use its address
+ *   SQL_NO_KEY      the settings lack a key, and this process's environment does not waive it */
 int sql_member_find(const struct sql_start *start, struct sql_queue **queue, struct sql_why *why);
+
+/* Applies sql_stub_check_key to the settings with which the member would start. The stub file need not exist. */
+bool sql_member_check_key(const struct sql_start *start, struct sql_why *why);
 
 /* Returns whether a process runs or starts a member in this directory; true if this user cannot tell. */
 bool sql_member_is_locked(const char *directory);

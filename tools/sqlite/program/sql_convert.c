@@ -40,9 +40,9 @@ static bool open_state(struct conversion *job)
     return check_io(job, error, job->target.work);
 }
 
-/* With `original`, the source is also the target. */
-static bool convert(const struct sql_arguments *arguments, bool (*steps)(struct conversion *),
-                    struct sql_original *original, struct sql_why *why)
+/* With `original`, the source is also the target. Returns the exit code. */
+static int convert(const struct sql_arguments *arguments, bool (*steps)(struct conversion *),
+                   struct sql_original *original, struct sql_why *why)
 {
     struct conversion job = {
         .arguments = arguments,
@@ -50,10 +50,10 @@ static bool convert(const struct sql_arguments *arguments, bool (*steps)(struct 
         .target = {.path = arguments->paths[1], .source = arguments->paths[0], .original = original},
         .why = why};
     if (stat(job.from, &job.target.model) != 0) {
-        return SQL_FAIL(why, false, "cannot read it: %s", strerror(errno));
+        return SQL_FAIL(why, EXIT_FAILURE, "cannot read it: %s", strerror(errno));
     }
     if (!sql_stub_check_new(&arguments->stub, why)) {
-        return false;
+        return EXIT_FAILURE;
     }
 
     bool done = sql_target_begin(&job.target, why);
@@ -66,7 +66,7 @@ static bool convert(const struct sql_arguments *arguments, bool (*steps)(struct 
     }
 
     sql_target_end(&job.target);
-    return done;
+    return done ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
 static void log_line(void *job, const char *line)
@@ -423,19 +423,19 @@ static bool export_plain(struct conversion *job)
     return false;
 }
 
-bool sql_program_import(const struct sql_arguments *arguments, struct sql_why *why)
+int sql_program_import(const struct sql_arguments *arguments, struct sql_why *why)
 {
     struct sql_original original = {.file = -1};
     return convert(arguments, import_plain, strcmp(arguments->paths[0], arguments->paths[1]) == 0 ? &original : NULL,
                    why);
 }
 
-bool sql_program_restore(const struct sql_arguments *arguments, struct sql_why *why)
+int sql_program_restore(const struct sql_arguments *arguments, struct sql_why *why)
 {
     return convert(arguments, restore_member, NULL, why);
 }
 
-bool sql_program_export(const struct sql_arguments *arguments, struct sql_why *why)
+int sql_program_export(const struct sql_arguments *arguments, struct sql_why *why)
 {
     return convert(arguments, export_plain, NULL, why);
 }

@@ -21,7 +21,7 @@ void sql_program_decode_line(char *line, char *text, size_t text_bytes)
     sql_command_describe((const uint8_t *)line, size, text, text_bytes);
 }
 
-bool sql_program_decode(const struct sql_arguments *arguments, struct sql_why *why)
+int sql_program_decode(const struct sql_arguments *arguments, struct sql_why *why)
 {
     static char line[2 * DGRAFT_REPLICA_COMMAND_BYTES_MAX + 64];
     char text[256];
@@ -29,12 +29,12 @@ bool sql_program_decode(const struct sql_arguments *arguments, struct sql_why *w
 
     while (fgets(line, sizeof line, stdin) != NULL) {
         if (strlen(line) == sizeof line - 1) {
-            return SQL_FAIL(why, false, "a line is longer than the largest command, which has 1 MiB");
+            return SQL_FAIL(why, EXIT_FAILURE, "a line is longer than the largest command, which has 1 MiB");
         }
         sql_program_decode_line(line, text, sizeof text);
         if (puts(text) < 0 || fflush(stdout) != 0) {
-            return SQL_FAIL(why, false, "cannot write to standard output");
+            return SQL_FAIL(why, EXIT_FAILURE, "cannot write to standard output");
         }
     }
-    return true;
+    return EXIT_SUCCESS;
 }

@@ -32,7 +32,8 @@ static const struct argp_option setting_options[] = {
     {"members", OPTION_SETTING + (int)SQL_SETTING_MEMBERS, "LIST", 0, "All members, as ID=HOST:PORT,...", 0},
     {"listen", OPTION_SETTING + (int)SQL_SETTING_LISTEN, "ADDRESS", 0,
      "Receive here, instead of at the listed address; udp+tcp:// also accepts clients by TCP", 0},
-    {"key", OPTION_SETTING + (int)SQL_SETTING_KEY, "FILE", 0, "The members' key, from `raftctl key new`", 0},
+    {"key", OPTION_SETTING + (int)SQL_SETTING_KEY, "FILE", 0,
+     "The members' key, from `raftctl key new`; --members needs it, or DGRAFT_WITHOUT_KEY=1", 0},
     {"leaders", OPTION_SETTING + (int)SQL_SETTING_LEADERS, "LIST", 0, "The members that should lead, the best first",
      0},
     {"keep-log", OPTION_SETTING + (int)SQL_SETTING_KEEP_LOG, "TIME", 0, "Keep the log this long, such as 24h", 0},
@@ -68,7 +69,7 @@ static const struct argp_option export_options[] = {
 
 static const struct command {
     const char *name;
-    bool (*run)(const struct sql_arguments *arguments, struct sql_why *why);
+    int (*run)(const struct sql_arguments *arguments, struct sql_why *why);
     unsigned path_count;
     const char *paths;
     const struct argp_option *options[2];
@@ -83,8 +84,9 @@ static const struct command {
      "keep a member running while programs come and go",
      "Runs the member of a replicated database until SIGINT or SIGTERM. Programs that open DATABASE are its guests; "
      "one that is the member hands that over. "
-     "With --id and --members, it makes a new, empty database. Settings are stored in DATABASE. "
-     "It exits with 1 if the member has stopped and a restart helps, as after a failed sync."},
+     "With --id, --members and --key, it makes a new, empty database. Settings are stored in DATABASE. "
+     "It exits with 1 if the member has stopped and a restart helps, as after a failed sync, and with 2 if it needs a "
+     "key."},
     {"import",
      sql_program_import,
      2,
@@ -261,9 +263,9 @@ int main(int argc, char **argv)
     cli_parse(&argp, argc - 1, argv + 1, NULL);
     sql_log_to(print_line);
     cli_stub_use_options();
-    if (!command->run(&arguments, &why)) {
+    const int code = command->run(&arguments, &why);
+    if (code != EXIT_SUCCESS) {
         sql_log(SQLITE_ERROR, command->path_count > 0 ? arguments.paths[0] : command->name, why.text);
-        return EXIT_FAILURE;
     }
-    return EXIT_SUCCESS;
+    return code;
 }

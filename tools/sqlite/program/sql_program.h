@@ -1,4 +1,4 @@
-/* The commands of dgraft-sqlite. Each returns false and a sentence if it fails. */
+/* The commands of dgraft-sqlite. Each returns the exit code, and a sentence if it fails. */
 #ifndef SQL_PROGRAM_H
 #define SQL_PROGRAM_H
 
@@ -17,11 +17,11 @@ struct sql_arguments {
     const struct http_address *http; /* NULL: --http was not given */
 };
 
-bool sql_program_serve(const struct sql_arguments *arguments, struct sql_why *why);
-bool sql_program_import(const struct sql_arguments *arguments, struct sql_why *why);
-bool sql_program_restore(const struct sql_arguments *arguments, struct sql_why *why);
-bool sql_program_export(const struct sql_arguments *arguments, struct sql_why *why);
-bool sql_program_decode(const struct sql_arguments *arguments, struct sql_why *why);
+int sql_program_serve(const struct sql_arguments *arguments, struct sql_why *why);
+int sql_program_import(const struct sql_arguments *arguments, struct sql_why *why);
+int sql_program_restore(const struct sql_arguments *arguments, struct sql_why *why);
+int sql_program_export(const struct sql_arguments *arguments, struct sql_why *why);
+int sql_program_decode(const struct sql_arguments *arguments, struct sql_why *why);
 
 /* Turns a line "INDEX TAG HEX" of `raftctl log` into text. It overwrites the line. */
 void sql_program_decode_line(char *line, char *text, size_t text_bytes);

@@ -4,10 +4,26 @@
 #include <criterion/criterion.h>
 #include <dgraft/record.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 static const char key[] = "/x\xe3\x80\x80y/app.key";
+
+Test(sql_stub, needs_a_key_for_members_unless_that_is_waived)
+{
+    struct sql_stub stub = {{NULL}};
+    struct sql_why why;
+    cr_assert(unsetenv("DGRAFT_WITHOUT_KEY") == 0);
+    cr_assert(sql_stub_check_new(&stub, &why), "%s", why.text);
+
+    cr_assert(sql_stub_set(&stub, SQL_SETTING_MEMBERS, "1=127.0.0.1:7001", NULL, &why), "%s", why.text);
+    cr_assert_not(sql_stub_check_new(&stub, &why));
+
+    cr_assert(setenv("DGRAFT_WITHOUT_KEY", "1", 1) == 0);
+    cr_assert(sql_stub_check_new(&stub, &why), "%s", why.text);
+    sql_stub_clear(&stub);
+}
 
 Test(sql_stub, quotes_a_key_with_a_wide_space)
 {
