@@ -45,6 +45,7 @@ class Readme(Case):
         Path(".local/bin").symlink_to(RAFTCTL.parent)
         Path(".local/lib").symlink_to(EXTENSION.parent)
         self.environment["HOME"] = os.getcwd()
+        self.require_keys()
 
     def start_shell(self, n):
         shell = self.spawn("bash", "-c", START_SHELL, kind=Shell, env=self.environment | {"n": str(n)}, text=True,
@@ -58,6 +59,11 @@ class Readme(Case):
             self.assertEqual(shell.sql(f"REPLACE INTO t VALUES ({self.values[-1]});"), [])
         for shell in shells.values():
             self.assertEqual(shell.sql("SELECT x FROM t ORDER BY x;"), self.values)
+
+    def test_a_shell_ends_if_its_open_fails(self):
+        said = run("bash", "-c", START_SHELL, env=self.environment | {"n": "1"}, input=".print alive\n", code=1)
+        self.assertIn("app.key", said)
+        self.assertNotIn("alive", said)
 
     def test_three_shells_share_a_database_and_two_go_on_without_the_leader(self):
         run("bash", "-c", MAKE_KEY, env=self.environment)
