@@ -9,7 +9,8 @@
  *     add ID HOST:PORT    adds a member
  *     remove ID           removes a member
  *     quit                closes this member
- */
+ *
+ * Addresses beyond loopback need a key: CONSOLE_KEY_FILE in the environment names its file. */
 #include <dgraft/replica.h>
 
 #include <stdio.h>
@@ -151,6 +152,7 @@ int main(int argc, char **argv)
         .directory = directory,
         .members = argv[2],
         .id = parse_id(argv[1]),
+        .key_file = getenv("CONSOLE_KEY_FILE"),
         .state = &counter,
         .apply = apply,
         .save = save,

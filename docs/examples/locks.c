@@ -16,7 +16,8 @@
  * restore with `--skip`: see docs/backup.md.
  *
  * `./locks 1 old` is the program as it was in version 1, for trying an upgrade. `./locks --check [DIRECTORY]` tests the
- * program without a cluster. In the environment, LOCKS_MEMBERS gives another list of members. */
+ * program without a cluster. In the environment, LOCKS_MEMBERS gives another list of members, and LOCKS_KEY_FILE
+ * names a key file. */
 #include <dgraft/replica.h>
 
 #include <inttypes.h>
@@ -265,6 +266,7 @@ int main(int argc, char **argv)
         .directory = directory,
         .members = members != NULL ? members : "1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003",
         .id = argc > 1 ? (unsigned)strtoul(argv[1], NULL, 10) : 0,
+        .key_file = getenv("LOCKS_KEY_FILE"),
         .program = "locks",
         .state = &locks,
         .apply = apply,

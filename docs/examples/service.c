@@ -67,7 +67,7 @@ int main(int argc, char **argv)
 {
     static long counter;
     if (argc != 3 || getenv("MEMBERS") == NULL) {
-        say(NULL, "usage: MEMBERS=ID=HOST:PORT,... [DGRAFT_KEY=FILE] counter DIRECTORY ID");
+        say(NULL, "usage: MEMBERS=ID=HOST:PORT,... DGRAFT_KEY=FILE counter DIRECTORY ID");
         return 2;
     }
 
