@@ -14,7 +14,7 @@
             self.value = int(saved)
 
     members = {1: '10.0.0.1:7001', 2: '10.0.0.2:7001', 3: '10.0.0.3:7001'}
-    with dgraft.Replica(Counter(), 'data', members=members, id=1) as replica:
+    with dgraft.Replica(Counter(), 'data', members=members, id=1, key_file='cluster.key') as replica:
         print(replica.submit(b'5'))
         print(replica.read(lambda counter: counter.value))
 
