@@ -32,6 +32,7 @@ class Keys(Case):
         self.require_keys()
         self.assert_open_refused(f"file:m1?vfs=dgraft&id=1&members={member_list(1)}")
         self.assert_refused(TOOL, "serve", "m1", *ALONE, code=2)
+        self.assert_refused(TOOL, "serve", "m1", "--listen", "127.0.0.1:0", code=2)
         self.assert_refused(TOOL, "import", "plain", *ALONE)
         self.assert_refused(TOOL, "restore", "old", "m1", *ALONE)
 

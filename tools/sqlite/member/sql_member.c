@@ -249,7 +249,7 @@ static void warn_of_risks(const struct sql_member *member, const struct sql_stub
         sql_log(SQLITE_WARNING, member->path,
                 "the other listed members have not joined, so commits are on one disk only");
     }
-    if (sql_stub_text(stub, SQL_SETTING_MEMBERS) != NULL && sql_stub_text(stub, SQL_SETTING_KEY) == NULL) {
+    if (sql_stub_has_open_port(stub)) {
         sql_log(SQLITE_WARNING, member->path,
                 "there is no key, so anybody who reaches this member's port can read and change the database: give all "
                 "members one (`raftctl key new FILE`, and the setting `key` or --key)");

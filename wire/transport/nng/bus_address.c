@@ -114,12 +114,15 @@ enum dgraft_status dgraft_bus_url(const char *text, enum dgraft_udp_port port, c
 bool dgraft_bus_url_is_loopback(const char *url)
 {
     struct dgraft_address address;
+    char why[1];
     if (is_name(url)) {
         return true;
     }
 
+    /* The host is numeric, so nothing is looked up. A listener's port may be 0. */
     (void)take_scheme(&url);
-    return dgraft_udp_read_numbers(url, AF_UNSPEC, &address) == DGRAFT_OK && dgraft_address_is_loopback(&address);
+    return dgraft_udp_lookup(url, AF_UNSPEC, DGRAFT_UDP_PORT_ANY, &address, why, sizeof why) == DGRAFT_OK &&
+           dgraft_address_is_loopback(&address);
 }
 
 enum dgraft_status dgraft_bus_url_beside(char url[BUS_URL_BYTES], char *why, size_t why_bytes)

@@ -106,6 +106,17 @@ Test(without_key, a_node_is_refused_unless_the_environment_allows_it)
     dgraft_node_close(node);
 }
 
+Test(without_key, a_bus_listens_at_any_port_of_loopback)
+{
+    struct dgraft_bus_options options = {.listen = "127.0.0.1:0", .loopback_only = true};
+    struct dgraft_transport *bus = NULL;
+    cr_assert_eq(dgraft_bus_open(&options, &bus, why, sizeof why), DGRAFT_OK, "%s", why);
+    bus->ops->close(bus);
+
+    options.listen = "tcp://0.0.0.0:0";
+    cr_assert_eq(dgraft_bus_open(&options, &bus, why, sizeof why), DGRAFT_STATUS_NO_KEY);
+}
+
 /* Opening a client sends nothing, and none of these makes a call. */
 Test(without_key, a_client_is_refused_if_one_server_is_elsewhere)
 {
