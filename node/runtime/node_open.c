@@ -3,15 +3,30 @@
 #include "nng_warning.h"
 #include "node_loop.h"
 
+#include <stdio.h>
+
+static void log_to_stderr(void *context, enum dgraft_log_level level, const char *text)
+{
+    (void)context;
+    if (level == DGRAFT_LOG_ERROR || level == DGRAFT_LOG_WARNING) {
+        (void)fprintf(stderr, "dgraft: %s\n", text);
+    }
+}
+
 enum dgraft_status dgraft_node_open(const struct dgraft_node_options *options, struct dgraft_node **out,
                                     struct dgraft_why *why)
 {
     static const struct nng_transports nng = {
         .open_bus = dgraft_bus_open, .open_survey = dgraft_survey_open, .warning = dgraft_nng_warning};
+    struct dgraft_node_options with_log = *options;
+    if (with_log.sink.log == NULL) {
+        with_log.sink.log = log_to_stderr;
+    }
+
     int cancel_state;
     (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
     const struct node_variant variant = {.snapshot_calls = SNAPSHOT_CALLS_IN_TURN, .nng = &nng};
-    const enum dgraft_status status = dgraft_node_open_with(dgraft_system_posix(), options, variant, out, why);
+    const enum dgraft_status status = dgraft_node_open_with(dgraft_system_posix(), &with_log, variant, out, why);
     (void)pthread_setcancelstate(cancel_state, NULL);
     return status;
 }

@@ -744,7 +744,8 @@ bool dgraft_applier_yields(struct applier *applier)
 {
     const bool waits = applier->base->leads || applier->requests->proposals.unanswered > 0 ||
                        applier->requests->reads.groups_count > 0 || applier->requests->reads.indexed.first != NULL ||
-                       dgraft_forwarder_has_commands(applier->forwarder);
+                       dgraft_forwarder_has_commands(applier->forwarder) ||
+                       applier->checkpoints.loaded.index != 0; /* no call may use a loaded state before its check */
     applier->yielded = !applier->yielded && !waits && applier->applied < applier->apply_limit &&
                        dgraft_log_write_state(applier->log) == WRITE_READY;
     if (applier->yielded) {

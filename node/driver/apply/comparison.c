@@ -59,6 +59,7 @@ void dgraft_comparison_drop_own(struct comparison *comparison)
     comparison->own = (struct compared_member){.id = 0};
     comparison->differences[ASPECT_STATES] = (struct dgraft_difference){.members = 0};
     comparison->confirmed = comparison->outvoted = 0;
+    comparison->results_outvoted = false;
 }
 
 static void end_difference(struct dgraft_difference *difference, dgraft_node_id id)
@@ -256,6 +257,9 @@ static void judge_member(struct comparison *comparison, const struct question *q
     update_minority(comparison, question);
     if (question->aspect == ASPECT_STATES) {
         note_majority(comparison, question);
+    } else if (value != question->own_value &&
+               dgraft_node_set_has(find_minority(comparison, question), question->self)) {
+        comparison->results_outvoted = true;
     }
 }
 
@@ -317,8 +321,8 @@ void dgraft_comparison_describe(const struct comparison *comparison, enum compar
                    dgraft_nodes_text(difference->members, nodes), (unsigned long long)difference->first,
                    (unsigned long long)difference->last, minority,
                    aspect == ASPECT_RESULTS
-                       ? "That is harmless if `apply` returns unset bytes, such as the padding of a struct. Otherwise "
-                         "the program has a bug: see \"When members differ\" in docs/divergence.md"
+                       ? "The program has a bug, or `apply` returns unset bytes, such as the padding of a struct: "
+                         "see \"When members differ\" in docs/divergence.md"
                        : "The program has a bug in applying, saving or loading: see \"When members differ\" in "
                          "docs/divergence.md");
 }

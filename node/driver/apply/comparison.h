@@ -32,6 +32,7 @@ struct comparison {
     dgraft_node_set learners;
     dgraft_index confirmed; /* the newest checkpoint at which a majority had this node's digest; 0: none */
     dgraft_index outvoted;  /* the same for another digest */
+    bool results_outvoted;  /* a majority has had other results than this node's present state */
 };
 
 /* Adds a checkpoint, or replaces the one with the same last entry. */

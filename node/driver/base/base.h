@@ -56,6 +56,7 @@ struct health_damage {
 
 struct health {
     atomic_bool turn_waits_for_disk; /* a turn is waiting for the disk, and not for the program */
+    atomic_bool diverged;            /* the applier has a `wrong_from` */
     bool poisoned;                   /* this node acknowledges nothing more */
     bool reported_full;              /* what the core was last told about the disk's space */
     bool reluctant;                  /* what it was last told about leading */

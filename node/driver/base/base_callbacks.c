@@ -85,9 +85,25 @@ static void call_answered(struct base *base, const struct deferred_call *deferre
     deferred->u.proposal.answered(deferred->context, &deferred->u.proposal.reply);
 }
 
+/* A replica withholds its own answers, because its operations go on with a diverged state. */
+static bool withholds_answers(const struct base *base)
+{
+    return atomic_load_explicit(&base->health.diverged, memory_order_relaxed) &&
+           base->calls.upper_layer.collect == NULL;
+}
+
 void dgraft_base_call_answered(struct base *base, const struct dgraft_proposal *proposal,
                                const struct dgraft_proposal_answer *reply)
 {
+    struct dgraft_proposal_answer withheld;
+    if (withholds_answers(base) && reply->fate == DGRAFT_PROPOSAL_COMMITTED && proposal->kind == DGRAFT_ENTRY_COMMAND) {
+        withheld = *reply;
+        withheld.fate = DGRAFT_PROPOSAL_UNKNOWN;
+        withheld.reason = DGRAFT_OUTCOME_DONE;
+        withheld.remembered = NULL;
+        reply = &withheld;
+    }
+
     dgraft_base_before_answer(base);
     if (!base->calls.machine_runs) {
         proposal->answered(proposal->context, reply);
@@ -122,6 +138,10 @@ static void call_ready(struct base *base, const struct deferred_call *deferred)
 void dgraft_base_call_ready(struct base *base, const struct dgraft_read *read, enum dgraft_status status,
                             dgraft_node_id leader)
 {
+    if (status == DGRAFT_OK && withholds_answers(base)) {
+        status = DGRAFT_STATUS_DAMAGED;
+    }
+
     dgraft_base_before_answer(base);
     if (!base->calls.machine_runs) {
         read->ready(read->context, status, leader);

@@ -179,7 +179,8 @@ enum dgraft_proposal_fate {
     DGRAFT_PROPOSAL_COMMITTED = 1, /* committed, and applied here */
     DGRAFT_PROPOSAL_REFUSED = 2,   /* never appended: it will never take effect */
     /* The proposal may or may not take effect. It was appended or forwarded; then leadership was lost, a snapshot
-     * arrived, or the node halted, opened its storage again or closed. */
+     * arrived, or the node halted, opened its storage again or closed. With the reason DONE, the command is committed,
+     * but this node's state has diverged, so its result must not be used: a retry on another node gets the right one. */
     DGRAFT_PROPOSAL_UNKNOWN = 3,
     /* The session is closed, has expired or was never opened: open a new one. This try has no effect. It is unknown
      * whether an earlier try with the same sequence had one. */
@@ -237,8 +238,8 @@ struct dgraft_proposal {
 };
 
 /* A linearizable read. `ready` is called once: with OK when the state machine holds everything that was committed
- * before the read was made, or with NOT_LEADER, BUSY or CLOSED. `leader` is the node that leads, as far as this one
- * knows; 0: unknown. The struct is retained until `ready` is called. */
+ * before the read was made, or with NOT_LEADER, BUSY, CLOSED, or DAMAGED if the state has diverged. `leader` is the
+ * node that leads, as far as this one knows; 0: unknown. The struct is retained until `ready` is called. */
 struct dgraft_read {
     void *context;
     void (*ready)(void *context, enum dgraft_status status, dgraft_node_id leader);
@@ -337,7 +338,7 @@ enum dgraft_log_level {
     DGRAFT_LOG_DEBUG = 4
 };
 
-/* Receives diagnostic messages; none are logged if `log` is NULL. `text` is one line without a line break. A
+/* Receives diagnostic messages; a driver logs none if `log` is NULL. `text` is one line without a line break. A
  * dgraft_node calls `log` like `apply`: commands wait for it, heartbeats do not. If 1 MiB of lines is waiting, further
  * ones are dropped and counted; for warnings and errors the limit is 2 MiB. */
 struct dgraft_log_sink {
@@ -617,7 +618,7 @@ struct dgraft_difference {
  * when that member restarts. */
 struct dgraft_comparison {
     dgraft_index compared; /* the newest entry at which this node has compared itself with another; 0: none */
-    /* The answers to commands differ. That may be harmless: an answer may be a struct with unset padding. */
+    /* The answers to commands differ. Without a `digest`, a node in the minority has diverged. */
     struct dgraft_difference results;
     /* The digests of the states differ, which is a fault. The difference ends when they are equal again. */
     struct dgraft_difference states;
@@ -708,7 +709,7 @@ struct dgraft_driver_status {
     dgraft_time_ns commit_wait_ns; /* on a leader: for how long entries have waited while none was committed */
     /* The earliest entry at which this node's state may have diverged; 0: it is not known to have diverged. The node
      * knows that it has if it is in the minority, or has loaded another state than was saved. It then avoids leading,
-     * makes no backup, and sends no snapshot that may hold the diverged state. */
+     * fails reads, reports no command as COMMITTED, makes no backup, and sends no snapshot that may hold that state. */
     dgraft_index wrong_from;
     /* The node makes no new snapshot, because its state has diverged. It makes one when its log grows too long. */
     bool keeps_snapshot;

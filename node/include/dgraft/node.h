@@ -46,7 +46,7 @@ struct dgraft_node_options {
     struct dgraft_state_machine machine;
     /* Optional: handles the clients' requests that arrive at this node's socket. */
     struct dgraft_request_handler requests;
-    struct dgraft_log_sink sink; /* optional */
+    struct dgraft_log_sink sink; /* without its `log`, warnings and errors go to standard error */
     /* Optional: receives notices about role, term, leader, membership, commit, lag and disk. */
     struct dgraft_listener listener;
     dgraft_time_ns election_timeout_ns;   /* 0: 300 ms */
@@ -178,7 +178,7 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_node_move(const char *directory, const
 DGRAFT_MUST_USE enum dgraft_status dgraft_node_open(const struct dgraft_node_options *options, struct dgraft_node **out,
                                                     struct dgraft_why *why);
 
-/* Queues a proposal, as dgraft_driver_propose does. Any thread. */
+/* Queues a proposal, as dgraft_driver_propose does, or returns DAMAGED if the state has diverged. Any thread. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_node_propose(struct dgraft_node *node, struct dgraft_proposal *proposal);
 
 /* Queues a linearizable read, as dgraft_driver_read does. Any thread. */

@@ -55,6 +55,9 @@ struct dgraft_replica_call {
      * It may set *progress to a number that changes while a long `apply` or load advances. If it returns false, the
      * call times out. NULL: `timeout_ms` counts from the start of the call. */
     bool (*keeps_waiting)(void *argument, uint64_t *progress);
+
+    /* For a read: reads the state even if this member has diverged, to rescue data that may be wrong. */
+    bool accept_suspect;
 };
 
 /* Whether an asynchronous call was started. If not, nothing was done and `done` is not called. */
@@ -102,7 +105,8 @@ enum dgraft_replica_end dgraft_replica_read_with(struct dgraft_replica *replica,
  * dgraft_replica_dispatch last. They run only inside those two, dgraft_replica_close, and that thread's blocking calls.
  * In between, the thread may read the state without a lock. It meets no open transaction or unfinished `load`, but the
  * state may be stale, even older than before while it is rebuilt. After a `load` that has failed, or
- * dgraft_replica_state_lost, it stays as you have left it until the rebuild. Only `apply` may change it.
+ * dgraft_replica_state_lost, it stays as you have left it until the rebuild. Only `apply` may change it. Such a read
+ * bypasses the replica, so check `diverged` in the status first.
  *
  * Watch the descriptor for reading, level- or edge-triggered, and call dgraft_replica_dispatch when it is readable.
  * That runs at most one batch of your functions, and waits for nothing. Within your functions it does nothing. Do not
@@ -144,9 +148,9 @@ struct dgraft_replica_context {
      * any size there. This is safe, because a call that has an `argument` does not end while its `apply` runs, even if
      * it times out. The same holds for every call once `apply` has asked for a context. If `apply` ran with
      * `caller_waits` set, the call's result has `delivered` set. `delivered` is false if `apply` ran before a retry
-     * began, or if this member received the command's effect in a snapshot. The state and the bytes that `apply`
-     * returns must not depend on these two fields. `caller_waits` is false for a command from caller.h, although its
-     * caller gets the reply. */
+     * began, if this member received the command's effect in a snapshot, or if it has diverged. The state and the bytes
+     * that `apply` returns must not depend on these two fields. `caller_waits` is false for a command from caller.h,
+     * although its caller gets the reply. */
     bool caller_waits;
     void *argument;
 

@@ -78,8 +78,8 @@ struct dgraft_replica_status {
     struct dgraft_replica_member member[DGRAFT_REPLICA_MEMBERS_MAX]; /* the first `members`, in the order of ids */
     unsigned version;    /* of the cluster's commands, as far as this member has applied them */
     bool states_differ;  /* `digest` differs between members, or from the saved one: the program has a bug */
-    bool results_differ; /* `apply` has returned different bytes on members: a bug, or unset padding */
-    char difference[DGRAFT_REPLICA_WHY_BYTES]; /* if either is set: which members and entries, and what to do */
+    bool results_differ; /* `apply` has returned different bytes on members: a bug, such as unset padding */
+    char difference[DGRAFT_REPLICA_WHY_BYTES]; /* which members and entries differ, and what to do */
     uint64_t time_ahead_ns; /* how far the log's time is ahead of this member's clock, because a leader's clock was */
     bool stands_in;         /* the leader is not in `leaders`, and hands over when it can */
     /* Too few voters have disk space. A member with `commit` counts as full when its disk is nearly full, and any other
@@ -90,6 +90,7 @@ struct dgraft_replica_status {
     /* The term in which `leader` leads; without a leader, this member's newest. A term has one leader at most, and a
      * later leader has a higher one, except that a restored cluster may use terms again. */
     uint64_t term;
+    bool diverged; /* this member knows that its own state is wrong, and gives no answer from it: see `difference` */
 };
 
 /* Reports this member's status, without waiting for others. It reflects every call that has ended on this member. If

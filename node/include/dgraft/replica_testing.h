@@ -4,12 +4,13 @@
  * The option `digest` returns a hash of the state, so that members can check that they have the same. They compare it
  * about once a second, and less often if it would take more than a twentieth of their time. A loaded or restored state
  * is checked, too. A difference is logged, and shown in the status. A member that is in the minority, or has loaded
- * another state than was saved, still votes and applies. But it avoids leading, makes no backup, and saves only when
- * its log has grown four times as long as usual.
+ * another state than was saved, has *diverged*. It still votes and applies. But it answers no command, read or query,
+ * avoids leading, makes no backup, and saves only when its log has grown four times as long as usual.
  *
  * Equal states must give equal hashes: leave out addresses, padding, and the order of a hash table. So must all builds
  * of your program: to change the hash, do so from a new `version` of the cluster on, which is passed here. NULL:
- * members compare only the bytes that `apply` returns. */
+ * members compare only the bytes that `apply` returns, and a member in the minority counts as diverged until it
+ * restarts. */
 #include "replica.h" /* which includes this header in its place */
 
 #ifndef DGRAFT_REPLICA_TESTING_H

@@ -227,6 +227,16 @@ class Exceptions(Case):
             self.assertFalse(corrected.status().states_differ)
             corrected.save()
 
+    def test_a_diverged_member_answers_only_a_read_that_accepts_that(self) -> None:
+        with alone(Faulty()) as replica:
+            replica.submit(b'one')
+            replica.save()
+        with self.assertLogs('dgraft', 'WARNING'), alone(Faulty('differs')) as replica:
+            self.assertRaisesRegex(dgraft.NotDone, 'diverged', replica.submit, b'two')
+            self.assertRaisesRegex(dgraft.NotDone, 'diverged', replica.read, notes_of, local=True)
+            self.assertTrue(replica.status().diverged)
+            self.assertEqual(replica.read(notes_of, local=True, accept_suspect=True), [b'one'])
+
     def test_different_digests_are_reported(self) -> None:
         with self.assertLogs('dgraft', 'WARNING') as logs:
             first, second = self.cluster(Faulty(), Faulty('differs'))

@@ -98,6 +98,31 @@ static struct dgraft_replica *open_and_add(const char *directory)
     return replica;
 }
 
+/* Opens a member whose `load` gives a wrong state. It has no `log`, so it must say that on standard error. */
+static struct dgraft_replica *open_diverged(const char *directory)
+{
+    struct dgraft_replica_result result;
+    struct dgraft_replica_options options = options_for(directory);
+    char said[4096] = "";
+    FILE *file = tmpfile();
+    const int kept = dup(STDERR_FILENO);
+    CHECK(file != NULL && kept >= 0 && dup2(fileno(file), STDERR_FILENO) >= 0, "%s", "cannot redirect stderr");
+
+    options.log = NULL;
+    struct dgraft_replica *replica = dgraft_replica_open(&options, result.why, sizeof result.why);
+    const bool refuses =
+        replica != NULL && dgraft_replica_submit(replica, "", 0, &result, PATIENCE_MS) == DGRAFT_REPLICA_NOT_DONE;
+    const struct dgraft_replica_call rescue = {.timeout_ms = PATIENCE_MS, .accept_suspect = true};
+    const bool reads = dgraft_replica_read_with(replica, NULL, &rescue, NULL) == DGRAFT_REPLICA_DONE;
+    (void)dup2(kept, STDERR_FILENO);
+    (void)close(kept);
+
+    CHECK(refuses && reads && strstr(result.why, "diverged") != NULL, "%s", result.why);
+    CHECK(pread(fileno(file), said, sizeof said - 1, 0) > 0 && strstr(said, "differs") != NULL, "%s", said);
+    (void)fclose(file);
+    return replica;
+}
+
 /* A signal that any of the replica's threads left unblocked would end this process. */
 static void signals_are_left_to_the_program(void)
 {
@@ -123,7 +148,7 @@ static void a_wrong_load_loses_nothing(void)
     dgraft_replica_close(replica);
 
     stock.load_forgets = true;
-    replica = open_and_add("stock");
+    replica = open_diverged("stock");
     CHECK(dgraft_replica_save(replica, &result, PATIENCE_MS) == DGRAFT_REPLICA_NOT_DONE &&
               strstr(result.why, "diverged") != NULL,
           "%s", result.why);
@@ -134,7 +159,7 @@ static void a_wrong_load_loses_nothing(void)
 
     stock.load_forgets = false;
     dgraft_replica_close(open_and_add("stock"));
-    CHECK(stock.count == 3, "the corrected program has %u", (unsigned)stock.count);
+    CHECK(stock.count == 2, "the corrected program has %u", (unsigned)stock.count);
 }
 
 static void a_wrong_load_is_not_restored_in_silence(void)
@@ -152,7 +177,7 @@ static void a_wrong_load_is_not_restored_in_silence(void)
           "%s", report.why);
     options.digest = NULL;
     CHECK(dgraft_replica_restore(&options, &source, report.why, sizeof report.why), "%s", report.why);
-    struct dgraft_replica *replica = open_and_add("restored");
+    struct dgraft_replica *replica = open_diverged("restored");
     dgraft_replica_get_status(replica, &status);
     CHECK(status.states_differ, "%s", "the digest was not carried over");
     dgraft_replica_close(replica);

@@ -30,7 +30,7 @@ void describe_results_differ(struct line *line, const struct status_judgement *j
     line_add(line, "; warning: the members' results differ");
     add_difference(line, cause);
     line_add(line_begin_advice(line),
-             ": that is harmless if `apply` returns unset bytes, such as the padding of a struct. Otherwise %s",
+             ": if `apply` returns unset bytes, such as the padding of a struct, set them. Otherwise %s",
              dgraft_remedy_for(TROUBLE_STATE_DIFFERS, CLUSTER_UNKNOWN));
 }
 

@@ -138,8 +138,8 @@ class Command(Call):
         elif end != c.DONE:
             self.error = ERRORS[end](sentence(result.why))
         elif result.result_lost:
-            self.error = ResultLost('the command was done, but a start has skipped it, so its result is unknown: read '
-                                    'what you need from the state')
+            self.error = ResultLost('the command was done, but a start has skipped it or the member has diverged, so '
+                                    'its result is unknown: read what you need from the state')
         elif result.size < c.RESULT_BYTES_MAX:
             self.value = bytes(result.bytes)[:result.size]
         elif result.reply is not None:
@@ -161,13 +161,16 @@ class Command(Call):
 
 
 class Read(Call):
-    def __init__(self, replica: int, timeout: float, look: Callable[[], object], local: bool) -> None:
+    def __init__(self, replica: int, timeout: float, look: Callable[[], object], local: bool,
+                 accept_suspect: bool) -> None:
         super().__init__(replica, timeout)
         self.look = look
         self.local = local
+        self.accept_suspect = accept_suspect
 
     def send(self, options: c.Call) -> int:
         options.local = self.local
+        options.accept_suspect = self.accept_suspect
         start: int = c.read_async(self.handle, _LOOK, options)
         return start
 

@@ -79,7 +79,7 @@ class ResultLost(Error):
     the call or its retry has it. It is lost if that member was closed meanwhile, received the command's effect in a
     snapshot, or has 8,192 newer ones or 64 MiB waiting. Any result is lost if a member with a Durable state restarted
     and skipped the command, because its bookmark showed it as applied. That may be this member, or one that sent it a
-    snapshot.
+    snapshot. A member that has diverged gives no result either.
 
     For a Caller, a long result is lost if it has more than 1 MiB, or if the request had to be repeated and the leader
     no longer has it: each member keeps the newest 16 MiB of them.

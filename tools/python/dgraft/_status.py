@@ -35,6 +35,7 @@ class Status:
     majority_lacks_room: bool = False  # too many voters with a state on a disk are short of disk space
     lacks_room: bool = False  # this member lacks disk space for its log, its state, or a snapshot that it needs
     term: int = 0  # in which `leader` leads; a later leader has a higher one. Without a leader, this member's newest
+    diverged: bool = False  # this member knows that its own state is wrong, and gives no answer from it
 
 
 def status_of(replica: int) -> Status:
@@ -44,4 +45,4 @@ def status_of(replica: int) -> Status:
                     for member in found.member[:found.members])
     return Status(found.id, found.leader, found.healthy, sentence(found.why), members, found.version,
                   found.states_differ, found.results_differ, sentence(found.difference), found.time_ahead_ns,
-                  found.stands_in, found.majority_lacks_room, found.lacks_room, found.term)
+                  found.stands_in, found.majority_lacks_room, found.lacks_room, found.term, found.diverged)

@@ -293,7 +293,8 @@ struct command {
 static void answered(void *context, const struct dgraft_proposal_answer *answer)
 {
     struct command *command = context;
-    command->committed += answer->fate == DGRAFT_PROPOSAL_COMMITTED ? 1 : 0;
+    const bool is_withheld = answer->fate == DGRAFT_PROPOSAL_UNKNOWN && answer->reason == DGRAFT_OUTCOME_DONE;
+    command->committed += answer->fate == DGRAFT_PROPOSAL_COMMITTED || is_withheld ? 1 : 0;
 }
 
 void rig_commit(struct rig_cluster *cluster, uint32_t count)

@@ -234,11 +234,24 @@ enum dgraft_replica_end stored_await(const struct stored_call *call, unsigned ms
     return call->end;
 }
 
+/* A diverged member refuses new commands, but must cope with those that were under way, or come from other members. So
+ * its refusal is suspended until it has taken the command. */
+static void submit_despite_divergence(struct stored_call *call, dgraft_node_id id)
+{
+    struct dgraft_driver *driver = cluster.nodes[id].driver;
+    dgraft_applier_check_loaded(&driver->applier);
+    stored_submit(call, id, NULL, 5000);
+    if (atomic_exchange(&driver->base.health.diverged, false)) {
+        rig_run(&cluster, 1);
+        atomic_store(&driver->base.health.diverged, driver->applier.checkpoints.wrong_from != 0);
+    }
+}
+
 void stored_add(dgraft_node_id id, unsigned commands)
 {
     for (unsigned i = 0; i < commands; i++) {
         struct stored_call call;
-        stored_submit(&call, id, NULL, 5000);
+        submit_despite_divergence(&call, id);
         cr_assert_eq(stored_await(&call, 5010), DGRAFT_REPLICA_DONE, "%s", call.result.why);
     }
 }

@@ -258,7 +258,7 @@ Test(comparing, three_different_states_have_no_minority_and_are_all_in_doubt)
     }
 }
 
-Test(comparing, one_different_result_is_a_warning_until_its_member_is_started_again)
+Test(comparing, without_a_digest_one_different_result_is_a_divergence_until_its_member_is_started_again)
 {
     prepare(0);
     for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
@@ -275,12 +275,14 @@ Test(comparing, one_different_result_is_a_warning_until_its_member_is_started_ag
     for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
         const struct dgraft_difference results = comparison_of(id).results;
         cr_assert(results.minority == 2u && results.first <= index && index <= results.last);
-        cr_assert(programs[id].lines == 1 && programs[id].level == DGRAFT_LOG_WARNING);
+        cr_assert(programs[id].lines == (id == 2 ? 2 : 1) && programs[id].level == DGRAFT_LOG_WARNING);
         cr_assert_not_null(strstr(programs[id].line, "padding"));
-        cr_assert(rig_status(&cluster, id).healthy);
+        cr_assert_eq(rig_status(&cluster, id).healthy, id != 2);
+        cr_assert_eq(rig_status(&cluster, id).wrong_from != 0, id == 2);
     }
     restart(2);
     work(3);
+    cr_assert(rig_status(&cluster, 2).healthy);
     cr_assert_eq(comparison_of(1).results.members, 0);
 }
 

@@ -1,0 +1,253 @@
+/* A member that knows that its state is wrong gives no answer from it, with or without `digest`. */
+#include <criterion/criterion.h>
+#include <dgraft/test_cluster.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define FLIPPED_BIT 4096u
+#define NOTICE_MS   5000u /* in which members compare, and a diverged leader hands over */
+
+static struct dgraft_test *test;
+static struct dgraft_replica_result result;
+static unsigned *balances[DGRAFT_TEST_MEMBERS_MAX + 1];
+static bool has_digest;
+static unsigned load_error;
+
+static size_t apply(void *state, const void *command, size_t size, void *bytes)
+{
+    unsigned *balance = state;
+    (void)command, (void)size;
+    *balance += 10;
+    dgraft_replica_reply(balance, sizeof *balance);
+    memcpy(bytes, balance, sizeof *balance);
+    return sizeof *balance;
+}
+
+static bool save(void *state, struct dgraft_replica_writer *writer)
+{
+    dgraft_replica_write(writer, state, sizeof(unsigned));
+    return true;
+}
+
+static bool load(void *state, const void *bytes, size_t size)
+{
+    (void)size;
+    memcpy(state, bytes, sizeof(unsigned));
+    *(unsigned *)state += load_error;
+    return true;
+}
+
+static uint64_t digest(void *state, unsigned version)
+{
+    (void)version;
+    return *(unsigned *)state;
+}
+
+static const char *accept_any(void *state, const void *command, size_t size, unsigned version)
+{
+    (void)state, (void)command, (void)size, (void)version;
+    return NULL;
+}
+
+static void query(void *state, const void *question, size_t size)
+{
+    (void)question, (void)size;
+    dgraft_replica_reply(state, sizeof(unsigned));
+}
+
+static void look(void *state, void *copy)
+{
+    memcpy(copy, state, sizeof(unsigned));
+}
+
+static void start(struct dgraft_test *cluster, unsigned id, struct dgraft_replica_options *options)
+{
+    (void)cluster;
+    balances[id] = calloc(1, sizeof(unsigned));
+    *options = (struct dgraft_replica_options){.state = balances[id],
+                                               .apply = apply,
+                                               .save = save,
+                                               .load = load,
+                                               .digest = has_digest ? digest : NULL,
+                                               .accept = accept_any,
+                                               .query = query};
+}
+
+static enum dgraft_replica_end pay(unsigned id)
+{
+    const enum dgraft_replica_end end = dgraft_replica_submit(dgraft_test_replica(test, id), "pay", 3, &result, 0);
+    free(result.reply);
+    return end;
+}
+
+static void open_cluster(unsigned members)
+{
+    const struct dgraft_test_options options = {
+        .seed = 1, .members = members, .save_every = 1000, .start = start, .free_state = free};
+    test = dgraft_test_open(&options, result.why, sizeof result.why);
+    cr_assert_not_null(test, "%s", result.why);
+    cr_assert_eq(pay(1), DGRAFT_REPLICA_DONE);
+    dgraft_test_sleep(test, NOTICE_MS);
+}
+
+static void close_cluster(void)
+{
+    (void)dgraft_test_close(test);
+}
+
+TestSuite(diverged, .fini = close_cluster);
+
+/* Returns the balance; 0: the read has failed. */
+static unsigned read_balance(unsigned id, struct dgraft_replica_call call)
+{
+    unsigned balance = 0;
+    call.argument = &balance;
+    const enum dgraft_replica_end end = dgraft_replica_read_with(dgraft_test_replica(test, id), look, &call, &result);
+    cr_assert_eq(end == DGRAFT_REPLICA_DONE, balance != 0);
+    return balance;
+}
+
+static bool has_diverged(unsigned id)
+{
+    struct dgraft_replica_status status;
+    dgraft_replica_get_status(dgraft_test_replica(test, id), &status);
+    return status.diverged;
+}
+
+/* Flips a bit of a member's state, and lets the members notice it. The right balance is then 20. */
+static void flip_bit(unsigned id)
+{
+    *balances[id] ^= FLIPPED_BIT;
+    cr_assert_eq(pay(1), DGRAFT_REPLICA_DONE);
+    dgraft_test_sleep(test, NOTICE_MS);
+}
+
+static void expect_no_answers(unsigned id, unsigned wrong_balance)
+{
+    cr_assert_eq(pay(id), DGRAFT_REPLICA_NOT_DONE);
+    cr_assert(has_diverged(id));
+    cr_assert_not_null(strstr(result.why, "diverged"), "%s", result.why);
+    cr_assert_eq(read_balance(id, (struct dgraft_replica_call){.local = false}), 0);
+    cr_assert_not_null(strstr(result.why, "diverged"), "%s", result.why);
+    cr_assert_eq(read_balance(id, (struct dgraft_replica_call){.local = true}), 0);
+    cr_assert_eq(read_balance(id, (struct dgraft_replica_call){.local = true, .accept_suspect = true}), wrong_balance);
+}
+
+static void expect_diverged_leader_to_yield(void)
+{
+    open_cluster(3);
+    const unsigned wrong = dgraft_test_leader(test);
+    flip_bit(wrong);
+    expect_no_answers(wrong, 20 + FLIPPED_BIT);
+
+    const unsigned leader = dgraft_test_leader(test);
+    cr_assert_neq(leader, wrong);
+    cr_assert_not(has_diverged(leader));
+    cr_assert_eq(read_balance(leader, (struct dgraft_replica_call){.local = false}), 20);
+    cr_assert_eq(dgraft_replica_transfer(dgraft_test_replica(test, wrong), 6 - wrong - leader, &result, 0),
+                 DGRAFT_REPLICA_DONE, "%s", result.why);
+
+    /* A restart rebuilds the state. */
+    dgraft_test_stop(test, wrong, DGRAFT_TEST_CLOSE);
+    dgraft_test_start(test, wrong);
+    dgraft_test_sleep(test, NOTICE_MS);
+    cr_assert_eq(read_balance(wrong, (struct dgraft_replica_call){.local = false}), 20, "%s", result.why);
+}
+
+Test(diverged, member_answers_nothing)
+{
+    has_digest = true;
+    expect_diverged_leader_to_yield();
+}
+
+Test(diverged, member_answers_nothing_without_a_digest)
+{
+    expect_diverged_leader_to_yield();
+}
+
+Test(diverged, two_members_outvote_nobody)
+{
+    open_cluster(2);
+    flip_bit(2);
+    cr_assert_not(has_diverged(1) || has_diverged(2));
+    cr_assert_eq(pay(1), DGRAFT_REPLICA_DONE);
+}
+
+static void pay_and_expect_no_result(void *id)
+{
+    struct dgraft_replica_result own;
+    cr_expect_eq(dgraft_replica_submit(dgraft_test_replica(test, *(unsigned *)id), "pay", 3, &own, 60000),
+                 DGRAFT_REPLICA_DONE);
+    cr_expect(own.result_lost && own.reply_lost && !own.delivered && own.size == 0 && own.reply == NULL);
+    *(unsigned *)id = 0;
+}
+
+static void read_and_expect_failure(void *id)
+{
+    cr_expect_eq(read_balance(*(unsigned *)id, (struct dgraft_replica_call){.timeout_ms = 60000}), 0);
+    *(unsigned *)id = 0;
+}
+
+/* The member loads a snapshot wrongly while its calls wait. */
+Test(diverged, calls_in_flight_get_nothing_from_the_state)
+{
+    unsigned payer = 3;
+    unsigned reader = 3;
+    has_digest = true;
+    open_cluster(3);
+    dgraft_test_partition(test, 1u << 3);
+    dgraft_test_spawn(test, pay_and_expect_no_result, &payer);
+    dgraft_test_spawn(test, read_and_expect_failure, &reader);
+    dgraft_test_sleep(test, NOTICE_MS);
+    for (unsigned i = 0; i < 3; i++) {
+        cr_assert_eq(pay(1), DGRAFT_REPLICA_DONE);
+    }
+    cr_assert_eq(dgraft_replica_save(dgraft_test_replica(test, 1), &result, 0), DGRAFT_REPLICA_DONE);
+    cr_assert_eq(dgraft_replica_save(dgraft_test_replica(test, 2), &result, 0), DGRAFT_REPLICA_DONE);
+    dgraft_test_sleep(test, NOTICE_MS);
+
+    load_error = FLIPPED_BIT;
+    dgraft_test_partition(test, 0);
+    dgraft_test_sleep(test, 2 * NOTICE_MS);
+    cr_assert(has_diverged(3));
+    cr_assert(payer == 0 && reader == 0);
+}
+
+Test(diverged, only_member_answers_no_caller_after_a_wrong_load)
+{
+    has_digest = true;
+    open_cluster(1);
+    cr_assert_eq(dgraft_replica_save(dgraft_test_replica(test, 1), &result, 0), DGRAFT_REPLICA_DONE);
+    dgraft_test_stop(test, 1, DGRAFT_TEST_CLOSE);
+    load_error = FLIPPED_BIT;
+    dgraft_test_start(test, 1);
+    expect_no_answers(1, 10 + FLIPPED_BIT);
+
+    struct dgraft_caller *caller = dgraft_test_caller(test, 2000);
+    cr_assert_eq(dgraft_caller_query(caller, "", 0, &result), DGRAFT_REPLICA_NOT_DONE);
+    cr_assert_eq(dgraft_caller_submit(caller, "pay", 3, &result), DGRAFT_REPLICA_NOT_DONE);
+}
+
+/* docs/divergence.md, "Keep the present state". */
+Test(diverged, members_keep_their_present_state_after_a_start_without_digest)
+{
+    has_digest = true;
+    open_cluster(3);
+    for (unsigned step = 0; step < 3; step++) {
+        cr_assert(step == 1 || pay(1) == DGRAFT_REPLICA_DONE, "%s", result.why);
+        for (unsigned id = 1; id <= 3 && step != 1; id++) {
+            cr_assert_neq(read_balance(id, (struct dgraft_replica_call){.local = false}), 0);
+            cr_assert_eq(dgraft_replica_save(dgraft_test_replica(test, id), &result, 0), DGRAFT_REPLICA_DONE);
+        }
+
+        load_error = step < 2 ? FLIPPED_BIT : 0;
+        has_digest = step != 1;
+        for (unsigned id = 1; id <= 3; id++) {
+            dgraft_test_stop(test, id, DGRAFT_TEST_CLOSE);
+            dgraft_test_start(test, id);
+        }
+        dgraft_test_sleep(test, NOTICE_MS);
+        cr_assert_eq(has_diverged(1) && has_diverged(2) && has_diverged(3), step == 0);
+    }
+    cr_assert_eq(read_balance(2, (struct dgraft_replica_call){.local = false}), 30 + FLIPPED_BIT);
+}
