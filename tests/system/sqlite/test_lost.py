@@ -564,6 +564,25 @@ class Alone(Case):
         self.fail_each_call(lambda member: self.assertFalse(Path("m1.dgraft/closed").exists()))
 
 
+class Diverged(Case):
+    def test_a_diverged_member_serves_nobody_and_can_be_exported(self):
+        wrong, right, _ = self.cluster()
+        wrong.end()
+        self.preload("wrong_digest")
+        wrong = self.worker("--log").open("m1")
+        del self.environment["LD_PRELOAD"]
+        guest = self.worker().open("m1", local=1)
+        Path("wrong").touch()
+        right.sql("INSERT INTO t VALUES (1)")
+        until("the vote", lambda: "minority" in wrong.logged())
+
+        for worker, statement in (wrong, "SELECT * FROM t"), (wrong, "DELETE FROM t"), (guest, "SELECT * FROM t"):
+            self.assertRaises(Failure, worker.sql, statement)
+        self.assertIn("diverged", run(TOOL, "export", "m1", "plain", code=1))
+        run(TOOL, "export", "m1", "plain", "--accept-loss", "--accept-suspect")
+        self.assertEqual(right.sql("SELECT count(*) FROM t"), [1])
+
+
 class Withheld(Case):
     """Member 1 is wrong, and member 3 can catch up only from a snapshot. The right member 2 is down."""
 

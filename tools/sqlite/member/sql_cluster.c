@@ -211,10 +211,25 @@ static int await_rebuild(struct sql_cluster *cluster, unsigned wait_ms, struct s
     return is_confirmed ? SQLITE_OK : code;
 }
 
+/* A local read does not pass through the replica, which refuses all others. */
+static int check_not_diverged(struct sql_cluster *cluster, struct sql_why *why)
+{
+    struct dgraft_replica_status status;
+    status.diverged = false;
+    if (!cluster->closed) {
+        dgraft_replica_get_status(cluster->replica, &status);
+    }
+    if (status.diverged) {
+        return SQL_FAIL(why, SQL_NOT_DONE, "this member's copy has diverged, so use another member: %s",
+                        status.difference);
+    }
+    return SQLITE_OK;
+}
+
 int sql_cluster_open_view(struct sql_cluster *cluster, enum sql_freshness freshness, unsigned wait_ms,
                           struct sql_view *view, struct sql_why *why)
 {
-    int code = SQLITE_OK;
+    int code = freshness == SQL_FRESHNESS_LOCAL ? check_not_diverged(cluster, why) : SQLITE_OK;
     if (freshness == SQL_FRESHNESS_NEWEST && (code = sql_cluster_settle(cluster, wait_ms, why)) == SQLITE_OK) {
         code = await_state(cluster, freshness, wait_ms, why);
     }
