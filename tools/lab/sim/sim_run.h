@@ -384,8 +384,9 @@ struct sim_run {
     struct sim_upgrade_request *upgrade_requests; /* all that were ever made */
     uint32_t upgrade_request_count;
     uint64_t wall_offset_most_ns;
-    struct sim_crowd *crowd; /* owned; NULL: the session table was not filled */
-    dgraft_index flawed_at;  /* the entry at which a member was made to differ; 0: none */
+    struct sim_crowd *crowd;          /* owned; NULL: the session table was not filled */
+    dgraft_index flawed_at;           /* the entry at which a member was made to differ; 0: none */
+    struct dgraft_read diverged_read; /* on the member with that flaw */
 };
 
 struct sim_result {

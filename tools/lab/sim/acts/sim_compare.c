@@ -1,7 +1,8 @@
 /* Members compare their results and, in the act "digest", their states. Equal members must never be reported
  * (I-EQUAL). At the end of a run with that act, one member of the healthy cluster gets a flaw. Every member must report
  * it in time, and none after that member was rebuilt (L-DIFFER). If that member can know that its state is wrong, it must
- * hand over and pass on no snapshot of it; no other may take its own for wrong (L-WRONG). */
+ * hand over and pass on no snapshot of it; no other may take its own for wrong (L-WRONG). Nor may it answer a read
+ * (I-ANSWER). */
 #include "sim_run.h"
 #include "sim_stage.h"
 
@@ -53,6 +54,7 @@ void sim_compare_applied(struct sim_node *node, const struct dgraft_applied *ent
         node->spoiled = true;
     } else if (node->flaw == SIM_FLAW_RESULT && entry->remembered != NULL) {
         entry->remembered->bytes[entry->remembered->size++] = 1;
+        node->spoiled = !has_digest(node); /* nothing can show that its state is right */
     } else {
         return;
     }
@@ -236,12 +238,30 @@ static bool fail(const struct trial *trial, const struct sim_node *node, const c
                           node->id, sim_stage_status(node).comparison.why);
 }
 
+static void note_read(void *context, enum dgraft_status status, dgraft_node_id leader)
+{
+    struct sim_node *node = context;
+    (void)leader;
+    if (status == DGRAFT_OK && !node->dying && sim_stage_status(node).wrong_from != 0) {
+        sim_check_fail(node->check, "I-ANSWER: node %u lets a read see its diverged state", node->id);
+    }
+}
+
 /* Checks a member whose flaw all have reported. The clients go on writing, so it may have had to save meanwhile. */
 static bool does_no_harm(const struct trial *trial)
 {
     struct sim_run *run = trial->run;
     const struct sim_node *node = trial->flawed;
-    const bool knows = trial->flaw == SIM_FLAW_LOAD || sim_stage_status(node).comparison.states.minority != 0;
+    const struct dgraft_comparison comparison = sim_stage_status(node).comparison;
+    const bool knows = trial->flaw == SIM_FLAW_LOAD || comparison.states.minority != 0 ||
+                       (!has_digest(node) && comparison.results.minority != 0);
+
+    if (knows && node->driver != NULL) {
+        run->diverged_read = (struct dgraft_read){.context = trial->flawed, .ready = note_read};
+        if (dgraft_driver_read(node->driver, &run->diverged_read) == DGRAFT_OK) {
+            sim_node_plan_turn(trial->flawed, run->now_ns);
+        }
+    }
 
     for (const uint64_t until_ns = run->now_ns + YIELD_NS; knows && run->now_ns < until_ns && go_on(trial);) {
     }
