@@ -256,7 +256,8 @@ static bool does_no_harm(const struct trial *trial)
     const bool knows = trial->flaw == SIM_FLAW_LOAD || comparison.states.minority != 0 ||
                        (!has_digest(node) && comparison.results.minority != 0);
 
-    if (knows && node->driver != NULL) {
+    /* A replica judges its driver's reads itself, which the act "stored" checks. */
+    if (knows && node->driver != NULL && !sim_does(run, SIM_ACT_CALLS)) {
         run->diverged_read = (struct dgraft_read){.context = trial->flawed, .ready = note_read};
         if (dgraft_driver_read(node->driver, &run->diverged_read) == DGRAFT_OK) {
             sim_node_plan_turn(trial->flawed, run->now_ns);
