@@ -180,7 +180,7 @@ enum dgraft_proposal_fate {
     DGRAFT_PROPOSAL_REFUSED = 2,   /* never appended: it will never take effect */
     /* The proposal may or may not take effect. It was appended or forwarded; then leadership was lost, a snapshot
      * arrived, or the node halted, opened its storage again or closed. With the reason DONE, the command is committed,
-     * but this node's state has diverged, so its result must not be used: a retry on another node gets the right one. */
+     * but this node's state has diverged, so its result is withheld: a retry on another node gets the right one. */
     DGRAFT_PROPOSAL_UNKNOWN = 3,
     /* The session is closed, has expired or was never opened: open a new one. This try has no effect. It is unknown
      * whether an earlier try with the same sequence had one. */

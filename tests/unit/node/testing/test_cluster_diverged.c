@@ -139,6 +139,7 @@ static void expect_diverged_leader_to_yield(void)
     const unsigned wrong = dgraft_test_leader(test);
     flip_bit(wrong);
     expect_no_answers(wrong, 20 + FLIPPED_BIT);
+    cr_assert_eq(dgraft_replica_save(dgraft_test_replica(test, wrong), &result, 0), DGRAFT_REPLICA_NOT_DONE);
 
     const unsigned leader = dgraft_test_leader(test);
     cr_assert_neq(leader, wrong);

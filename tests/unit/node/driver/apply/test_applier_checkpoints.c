@@ -323,6 +323,43 @@ Test(comparing, a_loaded_state_must_have_the_saved_digest_even_if_all_members_ag
     }
 }
 
+static void keep_answer(void *context, const struct dgraft_proposal_answer *answer)
+{
+    *(struct dgraft_proposal_answer *)context = *answer;
+}
+
+static void keep_status(void *context, enum dgraft_status status, dgraft_node_id leader)
+{
+    (void)leader;
+    *(enum dgraft_status *)context = status;
+}
+
+Test(comparing, a_diverged_leader_confirms_no_read_and_reports_no_result)
+{
+    static uint64_t payload[2];
+    struct dgraft_proposal_answer answer = {.leader = 0};
+    enum dgraft_status status = DGRAFT_OK;
+    struct iovec piece = {payload, sizeof payload};
+    struct dgraft_proposal proposal = {.pieces = &piece, .piece_count = 1, .context = &answer, .answered = keep_answer};
+    struct dgraft_read read = {.context = &status, .ready = keep_status};
+
+    prepare(5);
+    rig_start_all(&cluster);
+    work(2);
+    for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
+        programs[id].state_error = 1;
+        restart(id);
+    }
+    work(3);
+
+    struct dgraft_driver *leader = cluster.nodes[rig_lead(&cluster)].driver;
+    cr_assert_eq(dgraft_driver_propose(leader, &proposal), DGRAFT_OK);
+    cr_assert_eq(dgraft_driver_read(leader, &read), DGRAFT_OK);
+    rig_run(&cluster, 100);
+    cr_assert(answer.fate == DGRAFT_PROPOSAL_UNKNOWN && answer.reason == DGRAFT_OUTCOME_DONE);
+    cr_assert_eq(status, DGRAFT_STATUS_DAMAGED);
+}
+
 Test(comparing, slow_digests_are_rare_and_still_compared)
 {
     prepare(0);
