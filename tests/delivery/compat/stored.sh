@@ -165,8 +165,10 @@ check_stranded() {
     DGRAFT_SERVERS=$(servers 3)
     serve_sqlite 3 "$prefix"
     patiently holds 3 '.health.cause == "state_differs" and .health.wrong_from > 0'
-    has_rows 'saved logged later' 'm3?guest=1&local=1'
+    ! sql "$prefix" 'm3?guest=1&local=1' 'SELECT x FROM t' >said 2>&1 || die 'a diverged copy is read'
     stop TERM 3
+    dgraft-sqlite export m3 stored-suspect.db --accept-loss --accept-suspect 2>said || die "$(cat said)"
+    has_rows 'saved logged later' stored-suspect.db
     inspects m3.dgraft/aside.1/raft '.verdict == "healthy"'
     dgraft-sqlite export m3.dgraft/aside.1 stored-kept.db --accept-loss 2>said || die "$(cat said)"
     has_rows 'saved logged' stored-kept.db
