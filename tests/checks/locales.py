@@ -29,6 +29,7 @@ ALLOWED = {
     'wire/posix/c_locale.h': {'strerror', 'strsignal'},  # only without glibc
     'wire/transport/udp/udp_lookup.c': {'uselocale', 'gai_strerror'},  # it changes to "C" for that call
     'node/replica/check/replica_check_vary.c': {'setlocale', 'nl_langinfo'},  # it tries other locales, in a child
+    'tools/sqlite/vfs/sql_preload.c': {'dlerror'},  # in a constructor, before the program can set a locale
     'tools/common/cli/cli_value.c': {'strtod'},  # only the tools parse a command line
 }
 

@@ -136,7 +136,7 @@ class Tool(Case):
 
     def test_the_stored_example_of_format_1_opens(self):
         """It has a stub file, a checkpoint, a snapshot, and commands after both."""
-        shutil.unpack_archive(HERE / "format1.tar.xz")
+        shutil.unpack_archive(HERE / "stored/format1.tar.xz")
         run(TOOL, "export", "m1", "plain")
         self.assertEqual(values_in("plain"), ["ok", "saved", "logged"])
         Path("same").hardlink_to(data("m1"))
