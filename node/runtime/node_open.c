@@ -2,14 +2,13 @@
  * file out of a program that uses only replica.h, and that program does not load nng. */
 #include "nng_warning.h"
 #include "node_loop.h"
-
-#include <stdio.h>
+#include "standard_error.h"
 
 static void log_to_stderr(void *context, enum dgraft_log_level level, const char *text)
 {
     (void)context;
-    if (level == DGRAFT_LOG_ERROR || level == DGRAFT_LOG_WARNING) {
-        (void)fprintf(stderr, "dgraft: %s\n", text);
+    if ((level == DGRAFT_LOG_ERROR || level == DGRAFT_LOG_WARNING) && dgraft_stderr_is_log()) {
+        dgraft_stderr_print(text);
     }
 }
 

@@ -3,6 +3,7 @@
 #include "relayed_replicas.h"
 #include "temp_directory.h"
 
+#include <fcntl.h>
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
@@ -98,8 +99,9 @@ static struct dgraft_replica *open_and_add(const char *directory)
     return replica;
 }
 
-/* Opens a member whose `load` gives a wrong state. It has no `log`, so it must say that on standard error. */
-static struct dgraft_replica *open_diverged(const char *directory)
+/* Opens a member whose `load` gives a wrong state. It has no `log`, so it must say that on standard error, which becomes
+ * a file with these flags. One without O_APPEND may hold the program's data, and must stay empty. */
+static struct dgraft_replica *open_diverged(const char *directory, int flags)
 {
     struct dgraft_replica_result result;
     struct dgraft_replica_options options = options_for(directory);
@@ -107,6 +109,7 @@ static struct dgraft_replica *open_diverged(const char *directory)
     FILE *file = tmpfile();
     const int kept = dup(STDERR_FILENO);
     CHECK(file != NULL && kept >= 0 && dup2(fileno(file), STDERR_FILENO) >= 0, "%s", "cannot redirect stderr");
+    (void)fcntl(STDERR_FILENO, F_SETFL, flags);
 
     options.log = NULL;
     struct dgraft_replica *replica = dgraft_replica_open(&options, result.why, sizeof result.why);
@@ -118,7 +121,8 @@ static struct dgraft_replica *open_diverged(const char *directory)
     (void)close(kept);
 
     CHECK(refuses && reads && strstr(result.why, "diverged") != NULL, "%s", result.why);
-    CHECK(pread(fileno(file), said, sizeof said - 1, 0) > 0 && strstr(said, "differs") != NULL, "%s", said);
+    CHECK(pread(fileno(file), said, sizeof said - 1, 0) >= 0, "%s", "cannot read the file");
+    CHECK(flags == O_APPEND ? strstr(said, "differs") != NULL : said[0] == 0, "%s", said);
     (void)fclose(file);
     return replica;
 }
@@ -148,7 +152,7 @@ static void a_wrong_load_loses_nothing(void)
     dgraft_replica_close(replica);
 
     stock.load_forgets = true;
-    replica = open_diverged("stock");
+    replica = open_diverged("stock", O_APPEND);
     CHECK(dgraft_replica_save(replica, &result, PATIENCE_MS) == DGRAFT_REPLICA_NOT_DONE &&
               strstr(result.why, "diverged") != NULL,
           "%s", result.why);
@@ -177,7 +181,7 @@ static void a_wrong_load_is_not_restored_in_silence(void)
           "%s", report.why);
     options.digest = NULL;
     CHECK(dgraft_replica_restore(&options, &source, report.why, sizeof report.why), "%s", report.why);
-    struct dgraft_replica *replica = open_diverged("restored");
+    struct dgraft_replica *replica = open_diverged("restored", 0);
     dgraft_replica_get_status(replica, &status);
     CHECK(status.states_differ, "%s", "the digest was not carried over");
     dgraft_replica_close(replica);

@@ -5,8 +5,8 @@
 #include "sql_claim.h"
 #include "sql_guest.h"
 #include "sql_host.h"
-#include "sql_stderr.h"
 #include "sqlsim.h"
+#include "standard_error.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -188,8 +188,8 @@ STUB(0, int, pthread_cond_destroy, pthread_cond_t *condition)
 STUB((world.process->cluster = queue->cluster, true), bool, sql_host_start, struct sql_host *host,
      struct sql_queue *queue, struct sql_why *why)
 STUB(world.process->member->claimed, bool, sql_claim_is_held, const char *directory)
-STUB(, void, sql_stderr_print, const char *line)
-STUB(false, bool, sql_stderr_is_log, void)
+STUB(, void, dgraft_stderr_print, const char *line)
+STUB(false, bool, dgraft_stderr_is_log, void)
 STUB(, void, sql_host_stop, struct sql_host *host)
 STUB(SQL_FAIL(why, SQL_MEMBER_GONE, "guests are not simulated"), int, sql_guest_open, const char *directory, int stub,
      struct sql_access access, struct sql_guest **guest, struct sql_why *why)

@@ -424,6 +424,12 @@ FAKE(enum dgraft_status, dgraft_keys_read, const char *path, struct dgraft_key *
     return DGRAFT_STATUS_NOT_FOUND;
 }
 
+FAKE(bool, dgraft_replica_has_diverged, const struct dgraft_replica *replica)
+{
+    (void)replica;
+    return false;
+}
+
 FAKE(void, dgraft_replica_get_status_sized, const struct dgraft_replica_sizes *sizes, struct dgraft_replica *replica,
      struct dgraft_replica_status *status)
 {

@@ -3,6 +3,7 @@
 
 #include "cli_escape.h"
 #include "min_max.h"
+#include "replica_open.h"
 #include "sql_ahead.h"
 #include "sql_outcome.h"
 #include "sql_process.h"
@@ -215,15 +216,12 @@ static int await_rebuild(struct sql_cluster *cluster, unsigned wait_ms, struct s
 static int check_not_diverged(struct sql_cluster *cluster, struct sql_why *why)
 {
     struct dgraft_replica_status status;
-    status.diverged = false;
-    if (!cluster->closed) {
-        dgraft_replica_get_status(cluster->replica, &status);
+    if (cluster->closed || !dgraft_replica_has_diverged(cluster->replica)) {
+        return SQLITE_OK;
     }
-    if (status.diverged) {
-        return SQL_FAIL(why, SQL_NOT_DONE, "this member's copy has diverged, so use another member: %s",
-                        status.difference);
-    }
-    return SQLITE_OK;
+
+    dgraft_replica_get_status(cluster->replica, &status);
+    return SQL_FAIL(why, SQL_NOT_DONE, "this member's copy has diverged, so use another member: %s", status.difference);
 }
 
 int sql_cluster_open_view(struct sql_cluster *cluster, enum sql_freshness freshness, unsigned wait_ms,

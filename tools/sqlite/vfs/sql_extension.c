@@ -4,8 +4,8 @@
 #include "min_max.h"
 #include "sql_preload.h"
 #include "sql_process.h"
-#include "sql_stderr.h"
 #include "sql_vfs.h"
+#include "standard_error.h"
 
 #include <dgraft/sqlite.h>
 #include <stdio.h>
@@ -44,8 +44,8 @@ static bool is_cause_due(int code)
 /* Few programs set up SQLite's log, and most report only "disk I/O error". */
 static void log_line(int code, const char *line)
 {
-    if (code == SQLITE_CANTOPEN || code == SQLITE_WARNING || (is_cause_due(code) && sql_stderr_is_log())) {
-        sql_stderr_print(line);
+    if (code == SQLITE_CANTOPEN || code == SQLITE_WARNING || (is_cause_due(code) && dgraft_stderr_is_log())) {
+        dgraft_stderr_print(line);
     }
     for (size_t left = strlen(line), part; left > 0; line += part, left -= part) {
         const char *space = left > LINE_BYTES_MAX ? memrchr(line + 1, ' ', LINE_BYTES_MAX) : NULL;

@@ -1,4 +1,5 @@
-#include "sql_stderr.h"
+/* Writes to standard error without harming the program (standard_error.h). */
+#include "standard_error.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -18,7 +19,7 @@ __attribute__((constructor)) static void note_stderr(void)
 
 /* A program that has closed descriptor 2 gets it back for the next file that it opens. One that redirects it to a log
  * appends, and lets its children inherit it. */
-bool sql_stderr_is_log(void)
+bool dgraft_stderr_is_log(void)
 {
     struct stat now;
     if (fstat(STDERR_FILENO, &now) != 0 || fcntl(STDERR_FILENO, F_GETFD) != 0) {
@@ -28,7 +29,7 @@ bool sql_stderr_is_log(void)
            S_ISFIFO(now.st_mode) || (fcntl(STDERR_FILENO, F_GETFL) & O_APPEND) != 0;
 }
 
-void sql_stderr_print(const char *line)
+void dgraft_stderr_print(const char *line)
 {
     char text[PIPE_BUF]; /* a pipe that has any room takes so much */
     struct pollfd output = {.fd = STDERR_FILENO, .events = POLLOUT};

@@ -1,13 +1,13 @@
 /* Writes to the standard error of a program that has not asked for it. */
-#ifndef SQL_STDERR_H
-#define SQL_STDERR_H
+#ifndef DGRAFT_STANDARD_ERROR_H
+#define DGRAFT_STANDARD_ERROR_H
 
 #include <stdbool.h>
 
 /* Returns false if descriptor 2 may have become one of the program's own files. */
-bool sql_stderr_is_log(void);
+bool dgraft_stderr_is_log(void);
 
 /* Prints "dgraft: LINE". The line is dropped if writing it could block the program, or end it. */
-void sql_stderr_print(const char *line);
+void dgraft_stderr_print(const char *line);
 
 #endif
