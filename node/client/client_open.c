@@ -99,7 +99,7 @@ static enum dgraft_status confine_to_loopback(struct client_engine *client, char
             if (!client_may_use(client, &server->addresses[i])) {
                 (void)snprintf(why, why_bytes,
                                "this client has no key, so its requests to %.100s would cross the network in clear "
-                               "text: give it the cluster's key. If there is none, " WITHOUT_KEY_REMEDY,
+                               "text: give it the cluster's key. If the cluster has no key, " WITHOUT_KEY_REMEDY,
                                server->text);
                 return DGRAFT_STATUS_NO_KEY;
             }
