@@ -39,8 +39,11 @@ struct snapshot_extras {
 /* The snapshots that may hold a wrong state, by their last entries. All zero: none. */
 struct suspect_snapshots {
     dgraft_index first;
-    dgraft_index last;
+    dgraft_index last; /* or SUSPECTS_ENDLESS */
 };
+
+/* The range of a member without a digest, whose state no majority can confirm. */
+#define SUSPECTS_ENDLESS UINT64_MAX
 
 static inline bool dgraft_suspects_have(const struct suspect_snapshots *suspects, dgraft_index index)
 {

@@ -3,10 +3,11 @@
  * Invariants: there is a stage only while the state is wrong. While no job is under way, the marks name the suspect
  * snapshots, or their write has failed.
  *
- *   the state was      a start then         until                                 the mark
- *   outvoted           goes on with it      a majority has it                     suspect.mark
- *   loaded wrongly     loads again          a load gives the saved digest         lost.mark
- *   reported as lost   loads again          the same, or it is cleared            lost.mark, then rebuilt.mark
+ *   the state was         a start then       until                              the mark
+ *   outvoted by digests   goes on with it    a majority has it                  suspect.mark
+ *   outvoted by results   goes on with it    it is rebuilt from before those    suspect.mark
+ *   loaded wrongly        loads again        a load gives the saved digest      lost.mark
+ *   reported as lost      loads again        the same, or it is cleared         lost.mark, then rebuilt.mark
  *
  * A snapshot is suspect if it may hold a wrong state. Its header says so, or only suspect.mark in an older
  * directory. It is neither backed up nor sent. One from a trusted member stays trusted beside a wrong state that was not loaded from

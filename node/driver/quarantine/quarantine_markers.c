@@ -6,6 +6,7 @@
  *   1. A damaged state with a bookmark at entry 90 is rebuilt and committed, and lost.mark is removed.
  *   2. The power fails. The program finds the damaged state again.
  * So the new state's bookmarks up to entry 90 have a stamp, and rebuilt.mark voids those without it. */
+#include "min_max.h"
 #include "quarantine.h"
 
 #define WRITE_RETRY_NS NS_PER_S
@@ -31,7 +32,11 @@ enum dgraft_status dgraft_quarantine_recall(struct quarantine *quarantine, const
     if (markers->header != 0) {
         dgraft_quarantine_suspect(quarantine, newest);
     }
-    if (base->options.machine.digest == NULL && quarantine->suspects.first != 0) {
+
+    const bool is_endless = quarantine->suspects.last == SUSPECTS_ENDLESS;
+    if (base->options.machine.digest != NULL && is_endless) { /* now a majority can confirm the state */
+        quarantine->suspects.last = dgraft_max(quarantine->suspects.first, newest);
+    } else if (base->options.machine.digest == NULL && quarantine->suspects.first != 0 && !is_endless) {
         dgraft_base_log(base, DGRAFT_LOG_WARNING,
                         "the state of node %u had diverged, and is trusted again, because this program has no `digest` "
                         "with which members could confirm it",

@@ -9,8 +9,8 @@
  *
  * Equal states must give equal hashes: leave out addresses, padding, and the order of a hash table. So must all builds
  * of your program: to change the hash, do so from a new `version` of the cluster on, which is passed here. NULL:
- * members compare only the bytes that `apply` returns, and a member in the minority counts as diverged until it
- * restarts. */
+ * members compare only the bytes that `apply` returns, and a member in the minority counts as diverged until its state
+ * is rebuilt. */
 #include "replica.h" /* which includes this header in its place */
 
 #ifndef DGRAFT_REPLICA_TESTING_H
