@@ -21,7 +21,9 @@ bool dgraft_address_is_loopback(const struct dgraft_address *address)
     if (address->size >= sizeof four && four.sin_family == AF_INET) {
         return ntohl(four.sin_addr.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET;
     }
-    return address->size >= sizeof six && six.sin6_family == AF_INET6 && IN6_IS_ADDR_LOOPBACK(&six.sin6_addr);
+    return address->size >= sizeof six && six.sin6_family == AF_INET6 &&
+           (IN6_IS_ADDR_LOOPBACK(&six.sin6_addr) ||
+            (IN6_IS_ADDR_V4MAPPED(&six.sin6_addr) && six.sin6_addr.s6_addr[12] == IN_LOOPBACKNET));
 }
 
 enum dgraft_status dgraft_refuse_to_listen(const char *address, char *why, size_t why_bytes)

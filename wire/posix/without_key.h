@@ -16,7 +16,7 @@
 /* Returns whether the environment allows the network without a key. */
 bool dgraft_key_is_waived(void);
 
-/* Returns whether a socket address is in 127.0.0.0/8, or is [::1]. */
+/* Returns whether a socket address is in 127.0.0.0/8, even mapped to IPv6, or is [::1]. */
 bool dgraft_address_is_loopback(const struct dgraft_address *address);
 
 /* Writes why nothing may listen at this address. Returns NO_KEY. */

@@ -3,7 +3,7 @@
  *     char why[DGRAFT_KV_WHY_BYTES];
  *     void *value;
  *     size_t size;
- *     struct dgraft_kv *kv = dgraft_kv_open("10.0.0.1:7001,10.0.0.2:7001,10.0.0.3:7001", NULL, 0, why);
+ *     struct dgraft_kv *kv = dgraft_kv_open("10.0.0.1:7001,10.0.0.2:7001,10.0.0.3:7001", "client.key", 0, why);
  *     if (kv != NULL && dgraft_kv_put(kv, "greeting", 8, "hello", 5, why) == DGRAFT_KV_DONE &&
  *         dgraft_kv_get(kv, "greeting", 8, &value, &size, why) == DGRAFT_KV_DONE) {
  *         puts(value);

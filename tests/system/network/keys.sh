@@ -30,6 +30,8 @@ case_no_key_listens_only_on_loopback() {
     is_refused env DGRAFT_WITHOUT_KEY=0 "$raftd" n1
     for listen in 0.0.0.0:7001 '[::]:7001' outer:7001 udp+tcp://; do is_refused "$raftd" n1 --listen "$listen"; done
     is_refused "$raftd" n1 --listen 127.0.0.1:7001 --multicast 239.1.2.3:7100
+    is_refused "$raftd" n1 --listen 127.0.0.1:7001 --http 0.0.0.0:8080
+    is_refused raftctl serve --servers 127.0.0.1:7001 --http '[::]:8080'
     is_refused "$raftd" n1 --carrier survey --listen-clients 127.0.0.1:7002
     is_refused "$raftd" n1 --carrier bus --listen "ipc://$PWD/bus" --listen-clients 0.0.0.0:7002
 

@@ -80,11 +80,12 @@ static void find_node(struct http_node *http, struct dgraft_node *node)
                    loopback[0] != '\0' ? strrchr(bound, ':') : bound);
 }
 
-bool http_node_open(struct http_node *http, const struct http_address *address)
+bool http_node_open(struct http_node *http, const struct http_address *address, bool has_key, int *exit_code)
 {
     char line[2 * DGRAFT_WHY_BYTES];
     http->started_s = (uint64_t)time(NULL);
-    http->server = http_server_open(address, (struct http_source){http, answer}, line, sizeof(line));
+    http->server =
+        http_server_open(address, has_key, (struct http_source){http, answer}, exit_code, line, sizeof(line));
     if (http->server != NULL) {
         (void)snprintf(line, sizeof(line), "serves HTTP on %s", http_server_url(http->server));
     }

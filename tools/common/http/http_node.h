@@ -22,8 +22,9 @@ struct http_node {
     struct http_server *server;
 };
 
-/* Starts the server, and logs the URL. At first only /live succeeds. Returns false, and logs why, on failure. */
-bool http_node_open(struct http_node *http, const struct http_address *address);
+/* Starts the server, and logs the URL. At first only /live succeeds. On failure it logs why, sets the
+ * program's exit code, and returns false. */
+bool http_node_open(struct http_node *http, const struct http_address *address, bool has_key, int *exit_code);
 
 /* Serves the node from now on. `key_file` is retained until the close. Returns false, and logs why, on failure. */
 bool http_node_attach(struct http_node *http, struct dgraft_node *node, const char *key_file);

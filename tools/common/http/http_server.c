@@ -4,8 +4,10 @@
 #include "clock.h"
 #include "http_files.h"
 #include "min_max.h"
+#include "without_key.h"
 
 #include <cli_escape.h>
+#include <cli_value.h>
 #include <dgraft/metrics.h>
 #include <errno.h>
 #include <microhttpd.h>
@@ -209,8 +211,16 @@ static void note_address(struct http_server *server, int listener)
                    host, port);
 }
 
-/* Listens at the host's first IPv4 address, or else its first one. Returns the socket, or -1 and the cause. */
-static int open_listener(const struct http_address *address, const char **cause)
+static bool is_loopback(const struct addrinfo *found)
+{
+    struct dgraft_address address = {.size = (uint8_t)dgraft_min(found->ai_addrlen, sizeof address.bytes)};
+    memcpy(address.bytes, found->ai_addr, address.size);
+    return dgraft_address_is_loopback(&address);
+}
+
+/* Listens at the host's first IPv4 address, or else its first one. Returns the socket, or -1 and the cause, which is
+ * NULL if the address needs a key. */
+static int open_listener(const struct http_address *address, bool has_key, const char **cause)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
     struct addrinfo *found = NULL;
@@ -228,18 +238,27 @@ static int open_listener(const struct http_address *address, const char **cause)
         ipv4 = ipv4->ai_next;
     }
 
-    const int listener = found != NULL ? listen_at(ipv4 != NULL ? ipv4 : found) : -1;
-    *cause = strerror(errno);
+    const struct addrinfo *chosen = ipv4 != NULL ? ipv4 : found;
+    const bool is_allowed = chosen != NULL && (has_key || is_loopback(chosen) || dgraft_key_is_waived());
+    const int listener = is_allowed ? listen_at(chosen) : -1;
+    *cause = is_allowed ? strerror(errno) : NULL;
     freeaddrinfo(found);
     return listener;
 }
 
-struct http_server *http_server_open(const struct http_address *address, struct http_source source, char *why,
-                                     size_t why_bytes)
+struct http_server *http_server_open(const struct http_address *address, bool has_key, struct http_source source,
+                                     int *exit_code, char *why, size_t why_bytes)
 {
     char host[HTTP_HOST_BYTES];
     const char *cause = NULL;
-    const int listener = open_listener(address, &cause);
+    const int listener = open_listener(address, has_key, &cause);
+    *exit_code = listener < 0 && cause == NULL ? CLI_EXIT_MISUSE : EXIT_FAILURE;
+    if (*exit_code == CLI_EXIT_MISUSE) {
+        (void)snprintf(why, why_bytes,
+                       "there is no key, so HTTP is not served beyond loopback, at %s: " WITHOUT_KEY_REMEDY,
+                       cli_escape_text(address->host, host, sizeof(host)));
+        return NULL;
+    }
     if (listener < 0) {
         (void)snprintf(why, why_bytes, "cannot listen for HTTP on port %u of %s: %s; give --http another address",
                        address->port, cli_escape_text(address->host, host, sizeof(host)), cause);

@@ -23,9 +23,10 @@ struct http_source {
     struct http_answer (*answer)(void *context, enum http_resource resource); /* called on the server's thread */
 };
 
-/* Listens and starts the thread. Returns NULL on failure, with a sentence in `why`. */
-struct http_server *http_server_open(const struct http_address *address, struct http_source source, char *why,
-                                     size_t why_bytes);
+/* Listens and starts the thread. A process without a key stays on loopback (without_key.h). Returns NULL on failure,
+ * with the program's exit code, and a sentence in `why`. */
+struct http_server *http_server_open(const struct http_address *address, bool has_key, struct http_source source,
+                                     int *exit_code, char *why, size_t why_bytes);
 
 /* Returns "http://HOST:PORT/", valid until the server is closed. */
 const char *http_server_url(const struct http_server *server);

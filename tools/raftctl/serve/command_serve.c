@@ -44,16 +44,18 @@ static error_t parse(int key, char *argument, struct argp_state *state)
 }
 
 /* Serves until SIGTERM or SIGINT, which all threads block. Returns the exit code. */
-static int serve(const char *program, const struct http_address *address, struct http_watch *watch,
+static int serve(const char *program, const struct arguments *arguments, struct http_watch *watch,
                  const sigset_t *signals)
 {
     char why[2 * CLIENT_WHY_BYTES];
     int number = 0;
+    int exit_code = EXIT_FAILURE;
     struct http_server *server =
-        http_server_open(address, (struct http_source){watch, http_watch_answer}, why, sizeof(why));
+        http_server_open(&arguments->http, arguments->client.key_file != NULL,
+                         (struct http_source){watch, http_watch_answer}, &exit_code, why, sizeof(why));
     if (server == NULL) {
         (void)fprintf(stderr, "%s: %s\n", program, why);
-        return EXIT_FAILURE;
+        return exit_code;
     }
 
     http_watch_await(watch);
@@ -101,7 +103,7 @@ int command_serve(int argc, char **argv)
         return EXIT_FAILURE;
     }
 
-    exit_code = serve(argv[0], &arguments.http, watch, &signals);
+    exit_code = serve(argv[0], &arguments, watch, &signals);
     http_watch_close(watch);
     return exit_code;
 }

@@ -61,6 +61,8 @@ void freeifaddrs(struct ifaddrs *list)
     (void)list;
 }
 
+static bool loopback_only;
+
 /* Members alpha, beta and gamma, of which this node is the first. */
 static bool chosen(char text[DGRAFT_LISTEN_BYTES])
 {
@@ -71,7 +73,7 @@ static bool chosen(char text[DGRAFT_LISTEN_BYTES])
         (void)snprintf(members.items[i].address, sizeof members.items[i].address, "%s", names[i]);
     }
     choosing = true;
-    const bool apart = dgraft_listen_default(&members, 1, text);
+    const bool apart = dgraft_listen_default(&members, 1, loopback_only, text);
     choosing = false;
     return apart;
 }
@@ -101,6 +103,19 @@ Test(listen_default, a_name_for_loopback_means_all_addresses_unless_all_are_here
         cr_assert_eq(chosen(text), strcmp(cases[i].text, "alpha:7001") != 0, "case %zu", i);
         cr_assert_str_eq(text, cases[i].text, "case %zu", i);
     }
+}
+
+Test(listen_default, without_a_key_only_a_member_elsewhere_means_all_addresses)
+{
+    char text[DGRAFT_LISTEN_BYTES];
+    loopback_only = true;
+    name_set("alpha", "127.0.1.1");
+    name_set("beta", "");
+    name_set("gamma", "");
+    cr_assert_not(chosen(text));
+    cr_assert_str_eq(text, "alpha:7001");
+    name_set("gamma", "192.0.2.3");
+    cr_assert(chosen(text));
 }
 
 Test(listen_default, the_hosts_addresses_decide_if_the_members_do_not)

@@ -122,6 +122,11 @@ Test(without_key, a_client_is_refused_if_one_server_is_elsewhere)
 {
     cr_assert_null(dgraft_kv_open("127.0.0.1:7001,192.0.2.1:7001", NULL, 0, why));
     expect_remedy(why);
+    cr_assert_null(dgraft_kv_open("[::ffff:192.0.2.1]:7001", NULL, 0, why));
+    struct dgraft_kv *kv = dgraft_kv_open("[::ffff:127.0.0.1]:7001", NULL, 0, why);
+    cr_assert_not_null(kv, "%s", why);
+    dgraft_kv_close(kv);
+
     const struct dgraft_caller_options options = {.servers = "tcp://[2001:db8::1]:7001"};
     cr_assert_null(dgraft_caller_open(&options, why, sizeof why));
     expect_remedy(why);
