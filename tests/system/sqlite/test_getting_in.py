@@ -35,6 +35,15 @@ import sqlite3
 sqlite3.connect("m1", isolation_level=None).execute("INSERT INTO t VALUES (1)")
 """
 
+# It uses the SQLite that is in the global scope. Prints the code of the first failure, or 0.
+LINKING = """
+import ctypes, sys
+sqlite = ctypes.CDLL(None)
+db = ctypes.c_void_p()
+print(sqlite.sqlite3_open_v2(sys.argv[1].encode(), ctypes.byref(db), 0x46, None)
+      or sqlite.sqlite3_exec(db, b"PRAGMA key = 'word'; CREATE TABLE t AS SELECT 'secret' x", None, None, None))
+"""
+
 
 class GettingIn(Case):
     def refused(self, worker, name):
@@ -52,6 +61,22 @@ class GettingIn(Case):
         run(sys.executable, "-c", ENCRYPTING, env=PRELOADED)
         self.assertNotRegex(Path("vault").read_bytes(), b"SQLite|secret")
         self.assertEqual(member.sql("SELECT x FROM t"), [1])
+
+    def test_a_program_that_links_an_old_sqlite_runs_and_makes_no_plain_file_by_mistake(self):
+        linked = os.environ | {"LD_PRELOAD": f"{PRELOAD} libsqlcipher.so.0"}
+        self.assertEqual(run(sys.executable, "-c", LINKING, "vault", env=linked), "0\n")
+        self.assertNotRegex(Path("vault").read_bytes(), b"SQLite|secret")
+        for name in "file:m1?vfs=dgraft", f"file:m1?id=1&members={member_list(1)}":
+            self.assertRegex(run(sys.executable, "-c", LINKING, name, env=linked), r"too old.*\n14\n")
+        self.assertEqual(list(Path().iterdir()), [Path("vault")])
+
+    def test_preloading_guards_the_other_unix_vfses(self):
+        for vfs in "unix-excl", "unix-none", "unix-dotfile":
+            said = run("sqlite3", f"file:{vfs}?vfs={vfs}&id=1&members={member_list(1)}", "CREATE TABLE t(x)",
+                       env=PRELOADED, code=1)
+            self.assertIn("its URI has `members`", said)
+            self.assertFalse(Path(vfs).exists())
+            run("sqlite3", f"file:{vfs}?vfs={vfs}", "CREATE TABLE t(x)", env=PRELOADED)
 
     def test_preloading_adds_no_global_symbol(self):
         for symbol in "sqlite3_open", "sqlite3_exec", "dgraft_sqlite_register":
