@@ -565,22 +565,53 @@ class Alone(Case):
 
 
 class Diverged(Case):
-    def test_a_diverged_member_serves_nobody_and_can_be_exported(self):
+    def wrong_and_right(self):
+        """Returns two members of three. `outvote` makes the first one diverge."""
         wrong, right, _ = self.cluster()
         wrong.end()
         self.preload("wrong_digest")
         wrong = self.worker("--log").open("m1")
         del self.environment["LD_PRELOAD"]
-        guest = self.worker().open("m1", local=1)
+        return wrong, right
+
+    def outvote(self, wrong, right):
         Path("wrong").touch()
         right.sql("INSERT INTO t VALUES (1)")
         until("the vote", lambda: "minority" in wrong.logged())
+
+    def test_a_diverged_member_serves_nobody_and_can_be_exported(self):
+        wrong, right = self.wrong_and_right()
+        guest = self.worker().open("m1", local=1)
+        self.outvote(wrong, right)
 
         for worker, statement in (wrong, "SELECT * FROM t"), (wrong, "DELETE FROM t"), (guest, "SELECT * FROM t"):
             self.assertRaises(Failure, worker.sql, statement)
         self.assertIn("diverged", run(TOOL, "export", "m1", "plain", code=1))
         run(TOOL, "export", "m1", "plain", "--accept-loss", "--accept-suspect")
         self.assertEqual(right.sql("SELECT count(*) FROM t"), [1])
+
+    def test_an_open_transaction_reads_no_further_page(self):
+        wrong, right = self.wrong_and_right()
+        right.sql("CREATE TABLE gap AS SELECT zeroblob(200000)", "CREATE TABLE u AS SELECT 7 x")
+        readers = wrong, self.worker().open("m1")
+        for reader in readers:
+            reader.sql("BEGIN", "SELECT * FROM t")
+        self.outvote(wrong, right)
+        for reader in readers:
+            with self.fails("SQLITE_IOERR_LOCK"):
+                reader.sql("SELECT x FROM u")
+
+    def test_a_restart_allows_no_local_read(self):
+        wrong, right = self.wrong_and_right()
+        self.outvote(wrong, right)
+        until("the mark", Path("m1.dgraft/raft/suspect.mark").exists)
+        wrong.end()
+        self.preload("wrong_digest")
+        for _ in range(8):
+            wrong = self.worker().open("m1", local=1)
+            with self.fails("SQLITE_IOERR_LOCK"):
+                wrong.sql("SELECT count(*) FROM t")
+            wrong.end()
 
 
 class Withheld(Case):

@@ -212,8 +212,7 @@ static int await_rebuild(struct sql_cluster *cluster, unsigned wait_ms, struct s
     return is_confirmed ? SQLITE_OK : code;
 }
 
-/* A local read does not pass through the replica, which refuses all others. */
-static int check_not_diverged(struct sql_cluster *cluster, struct sql_why *why)
+int sql_cluster_check_not_diverged(struct sql_cluster *cluster, struct sql_why *why)
 {
     struct dgraft_replica_status status;
     if (cluster->closed || !dgraft_replica_has_diverged(cluster->replica)) {
@@ -227,7 +226,7 @@ static int check_not_diverged(struct sql_cluster *cluster, struct sql_why *why)
 int sql_cluster_open_view(struct sql_cluster *cluster, enum sql_freshness freshness, unsigned wait_ms,
                           struct sql_view *view, struct sql_why *why)
 {
-    int code = freshness == SQL_FRESHNESS_LOCAL ? check_not_diverged(cluster, why) : SQLITE_OK;
+    int code = freshness == SQL_FRESHNESS_LOCAL ? sql_cluster_check_not_diverged(cluster, why) : SQLITE_OK;
     if (freshness == SQL_FRESHNESS_NEWEST && (code = sql_cluster_settle(cluster, wait_ms, why)) == SQLITE_OK) {
         code = await_state(cluster, freshness, wait_ms, why);
     }
@@ -241,6 +240,12 @@ int sql_cluster_open_view(struct sql_cluster *cluster, enum sql_freshness freshn
         if (end_ns == 0) {
             end_ns = sql_now_ns() + wait_ms * NS_PER_MS;
         }
+    }
+
+    /* A rebuild that has ended meanwhile may have brought a diverged state back. */
+    if (code == SQLITE_OK && freshness != SQL_FRESHNESS_STORED &&
+        (code = sql_cluster_check_not_diverged(cluster, why)) != SQLITE_OK) {
+        sql_view_close(view);
     }
     return code;
 }

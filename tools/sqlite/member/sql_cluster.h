@@ -53,6 +53,10 @@ int sql_cluster_catch_up(struct sql_cluster *cluster, unsigned wait_ms, struct s
 /* Waits until no commit of this member can still take effect, unless its caller still waits for it. */
 int sql_cluster_settle(struct sql_cluster *cluster, unsigned wait_ms, struct sql_why *why);
 
+/* Fails if this member knows that its copy has diverged. Views do not pass through the replica, so they need this. It
+ * takes no lock unless it fails. */
+int sql_cluster_check_not_diverged(struct sql_cluster *cluster, struct sql_why *why);
+
 int sql_cluster_open_view(struct sql_cluster *cluster, enum sql_freshness freshness, unsigned wait_ms,
                           struct sql_view *view, struct sql_why *why);
 

@@ -58,6 +58,19 @@ static int begin_read(struct sql_connection *connection, enum sql_freshness fres
     return code;
 }
 
+static int read_bytes(struct sql_connection *connection, const struct sql_call *call, uint8_t *bytes)
+{
+    if (connection->write_failure != SQLITE_OK) {
+        return connection->write_failure;
+    }
+
+    const int code = sql_cluster_check_not_diverged(cluster_of(connection), &connection->why);
+    if (code != SQLITE_OK) {
+        return code;
+    }
+    return sql_transaction_read(&connection->transaction, call->number, bytes, call->size, &connection->why);
+}
+
 /* It settles as the writer, because the commit of the writer before may just have ended as unknown. */
 static int begin_write(struct sql_connection *connection)
 {
@@ -135,9 +148,7 @@ static int carry_out(struct sql_connection *connection, const struct sql_call *c
     case SQL_CALL_BEGIN_WRITE:
         return begin_write(connection);
     case SQL_CALL_READ:
-        return connection->write_failure != SQLITE_OK
-                   ? connection->write_failure
-                   : sql_transaction_read(transaction, call->number, bytes, call->size, &connection->why);
+        return read_bytes(connection, call, bytes);
     case SQL_CALL_WRITE:
         if (connection->write_failure == SQLITE_OK) {
             connection->write_failure =
