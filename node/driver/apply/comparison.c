@@ -59,7 +59,7 @@ void dgraft_comparison_drop_own(struct comparison *comparison)
     comparison->own = (struct compared_member){.id = 0};
     comparison->differences[ASPECT_STATES] = (struct dgraft_difference){.members = 0};
     comparison->confirmed = comparison->outvoted = 0;
-    comparison->results_outvoted = 0;
+    comparison->results_outvoted = false;
 }
 
 static void end_difference(struct dgraft_difference *difference, dgraft_node_id id)
@@ -257,9 +257,9 @@ static void judge_member(struct comparison *comparison, const struct question *q
     update_minority(comparison, question);
     if (question->aspect == ASPECT_STATES) {
         note_majority(comparison, question);
-    } else if (value != question->own_value && comparison->results_outvoted == 0 &&
+    } else if (value != question->own_value &&
                dgraft_node_set_has(find_minority(comparison, question), question->self)) {
-        comparison->results_outvoted = question->own->first;
+        comparison->results_outvoted = true;
     }
 }
 

@@ -30,9 +30,9 @@ struct comparison {
     dgraft_index compared;
     dgraft_node_set discredited; /* members that know their state to be wrong */
     dgraft_node_set learners;
-    dgraft_index confirmed;        /* the newest checkpoint at which a majority had this node's digest; 0: none */
-    dgraft_index outvoted;         /* the same for another digest */
-    dgraft_index results_outvoted; /* the first entry of a period in which a majority had other results; 0: none */
+    dgraft_index confirmed; /* the newest checkpoint at which a majority had this node's digest; 0: none */
+    dgraft_index outvoted;  /* the same for another digest */
+    bool results_outvoted;  /* a majority has had other results than this node's present state */
 };
 
 /* Adds a checkpoint, or replaces the one with the same last entry. */

@@ -5,7 +5,7 @@
  *
  *   the state was         a start then       until                              the mark
  *   outvoted by digests   goes on with it    a majority has it                  suspect.mark
- *   outvoted by results   goes on with it    it is rebuilt from before those    suspect.mark
+ *   outvoted by results   goes on with it    it is rebuilt from trusted files   suspect.mark
  *   loaded wrongly        loads again        a load gives the saved digest      lost.mark
  *   reported as lost      loads again        the same, or it is cleared         lost.mark, then rebuilt.mark
  *

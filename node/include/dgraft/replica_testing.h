@@ -10,7 +10,7 @@
  * Equal states must give equal hashes: leave out addresses, padding, and the order of a hash table. So must all builds
  * of your program: to change the hash, do so from a new `version` of the cluster on, which is passed here. NULL:
  * members compare only the bytes that `apply` returns, and a member in the minority counts as diverged until its state
- * is rebuilt. */
+ * is rebuilt from the log alone, or from another member. */
 #include "replica.h" /* which includes this header in its place */
 
 #ifndef DGRAFT_REPLICA_TESTING_H

@@ -566,14 +566,17 @@ Test(stored_trust, a_program_without_a_digest_says_that_it_ignores_the_mark)
 }
 
 /* Returns a follower of a program without a digest. Its results have shown that its state is wrong. */
-static dgraft_node_id outvote_by_results(void)
+static dgraft_node_id outvote_by_results(bool saves)
 {
     const dgraft_node_id id = stored_begin(3) % RIG_NODES + 1;
     members[id].program.digest = NULL;
     stored_start(id);
-    stored_save(id);
     rig_run(&cluster, 3000);
     members[id].disk.count = members[id].now.count = 4096;
+    if (saves) {
+        stored_save(id);
+        rig_run(&cluster, 3000);
+    }
     stored_add(id % RIG_NODES + 1, 1);
     rig_run(&cluster, 5000);
     cr_assert_neq(rig_status(&cluster, id).wrong_from, 0);
@@ -590,7 +593,7 @@ static bool is_trusted_after_a_start(dgraft_node_id id)
 
 Test(stored_trust, without_a_digest_a_state_stays_wrong_until_it_is_rebuilt)
 {
-    const dgraft_node_id id = outvote_by_results();
+    const dgraft_node_id id = outvote_by_results(false);
     cr_assert_not(is_trusted_after_a_start(id));
     cr_assert_not(is_trusted_after_a_start(id));
 
@@ -600,13 +603,9 @@ Test(stored_trust, without_a_digest_a_state_stays_wrong_until_it_is_rebuilt)
     cr_assert(is_trusted_after_a_start(id));
 }
 
-Test(stored_trust, without_a_digest_a_state_from_a_suspect_snapshot_is_wrong)
+Test(stored_trust, without_a_digest_a_snapshot_from_before_the_wrong_result_is_suspect)
 {
-    const dgraft_node_id id = outvote_by_results();
-    cluster.nodes[id].options.snapshot_every = 5;
-    stored_start(id);
-    stored_add(id % RIG_NODES + 1, 30);
-    rig_run(&cluster, 1000);
+    const dgraft_node_id id = outvote_by_results(true);
     cr_assert(stored_snapshot_is_suspect(id));
 
     members[id].disk = (struct stored_data){.count = 0};
@@ -616,7 +615,7 @@ Test(stored_trust, without_a_digest_a_state_from_a_suspect_snapshot_is_wrong)
 
 Test(stored_trust, a_digest_that_is_added_can_confirm_a_state_whose_results_were_outvoted)
 {
-    const dgraft_node_id id = outvote_by_results();
+    const dgraft_node_id id = outvote_by_results(false);
     members[id].program.digest = members[id % RIG_NODES + 1].program.digest;
     members[id].disk.count = 2;
     cr_assert_not(is_trusted_after_a_start(id));
