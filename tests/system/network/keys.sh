@@ -91,8 +91,8 @@ case_no_key_asks_no_server() {
         launch_on $n env DGRAFT_WITHOUT_KEY=1 "$raftd" n$n --listen 0.0.0.0:7001 --leaders 2
     done
     patiently on 2 raftctl put first 1 --servers 127.0.0.1:7001
-    on 1 nft 'flush chain inet watch out; reset counters;
-        add rule inet watch out oif eth0 udp sport != 7001 counter name sent'
+    on 1 nft 'flush chain inet watch out; add rule inet watch out oif eth0 udp sport != 7001 counter name sent'
+    on 1 nft reset counters # not in that transaction, whose old rule counts heartbeats until its commit
     patiently is_turned_back
     ! on 1 raftctl status --servers 127.0.0.1:7001 >said || die 'the client has reached both members'
     tail -n 1 said | grep 'has no key'
