@@ -123,7 +123,7 @@ class NoRoom(OnSmallDisks):
         self.assertEqual(self.worker().open(name(1)).sql(COUNT), [4001])
         self.assertFalse(Path(f"{name(1)}.dgraft/rebuilding").exists())
 
-    def crash_as_during_a_load(self):
+    def crash_as_during_a_load(self, free_mib):
         """Returns the directory, whose file has what its snapshot has, and no checkpoint."""
         member, = self.start(1, members=MEMBERS.split(",")[0])
         member.sql(f"INSERT INTO t {rows(4000, 3000)}")
@@ -133,16 +133,16 @@ class NoRoom(OnSmallDisks):
         member.crash()
         (directory / "checkpoint").unlink()
         self.fill(1)
-        os.truncate("disk1/filler", Path("disk1/filler").stat().st_size - MIB)
+        os.truncate("disk1/filler", Path("disk1/filler").stat().st_size - free_mib * MIB)
         return directory
 
     def test_an_old_file_gives_its_room_to_a_snapshot_with_its_commits(self):
-        self.crash_as_during_a_load()
+        self.crash_as_during_a_load(free_mib=9)  # for a segment that the start may begin, but not for the file's 16 MiB
         member = self.worker().open(name(1))
         until("the rebuilt file", lambda: member.outcome(COUNT) == [4001])
 
     def test_an_old_file_gives_no_room_to_a_damaged_snapshot(self):
-        directory = self.crash_as_during_a_load()
+        directory = self.crash_as_during_a_load(free_mib=1)
         with max(directory.glob("raft/snapshot-*")).open("r+b") as file:
             os.pwrite(file.fileno(), b"damage", 5 * MIB)
         self.assertEqual(self.worker().open(name(1)).outcome(COUNT), FULL)
