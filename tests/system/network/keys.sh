@@ -17,7 +17,7 @@ watch_host() {
 }
 
 has_sent() {
-    ! on 1 nft list counter inet watch sent | grep -q 'packets 0 '
+    [[ $(on 1 nft list counter inet watch sent) != *'packets 0 '* ]]
 }
 
 # raftd listens at no address beyond loopback, however that was chosen, unless it has a key or the variable is 1.
