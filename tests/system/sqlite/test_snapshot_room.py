@@ -97,7 +97,9 @@ class SnapshotRoom(OnTightDisks):
     def test_a_database_that_is_too_large_to_save_takes_deletes(self):
         member, = self.start(1, mib=VOLUME_MIB)
         self.insert(member, VOLUME_MIB * 34 // 100)
-        member.sql("PRAGMA secure_delete = OFF", "DELETE FROM t WHERE rowid > 3", "VACUUM")
+        member.sql("PRAGMA secure_delete = OFF")
+        self.commit(member, "DELETE FROM t WHERE rowid > 3")  # an earlier snapshot may still hold the free space
+        self.commit(member, "VACUUM")
         self.assertLess(data(name(1)).stat().st_size, 2 * MIB)
         self.assert_all_resume([member])
 
