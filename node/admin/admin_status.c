@@ -277,6 +277,15 @@ static void add_admission(struct dgraft_json *json, const struct dgraft_driver_s
     dgraft_json_nodes(json, "strangers", driver->strangers);
     add_known(json, "remembered_by", remembered_by != 0 ? &remembered_by : NULL);
     dgraft_json_number(json, "understood", driver->understood);
+    dgraft_json_nodes(json, "awaited", driver->awaited);
+}
+
+static void add_clock(struct dgraft_json *json, const struct dgraft_driver_status *driver)
+{
+    const int64_t error_ms = driver->clock_error_ns / (int64_t)NS_PER_MS;
+    dgraft_json_number(json, "log_time_ahead_ms", driver->log_time_ahead_ns / NS_PER_MS);
+    dgraft_json_number(json, "clock_ahead_ms", error_ms > 0 ? (uint64_t)error_ms : 0);
+    dgraft_json_number(json, "clock_behind_ms", error_ms < 0 ? (uint64_t)-error_ms : 0);
 }
 
 /* Adds the names of the keys. The first one seals, all of them open. */
@@ -490,7 +499,7 @@ char *dgraft_admin_status_json(const struct admin_status *status)
     add_identifier(&json, "process", status->since.start_ns);
     add_versions(&json, status->driver);
     add_comparison(&json, &status->driver->comparison);
-    dgraft_json_number(&json, "log_time_ahead_ms", status->driver->log_time_ahead_ns / NS_PER_MS);
+    add_clock(&json, status->driver);
     add_identifier(&json, "fingerprint", status->fingerprint);
     add_health(&json, status->driver);
     add_leaders(&json, status->driver);

@@ -192,6 +192,15 @@ struct dgraft_frame_header dgraft_base_frame_header(const struct base *base, dgr
                                         .generation = base->generation};
 }
 
+size_t dgraft_base_encode_news(const struct base *base, dgraft_node_set to, uint8_t *frames)
+{
+    const struct dgraft_frame_header header = dgraft_base_frame_header(base, to);
+    const struct dgraft_consent clock = {.kind = DGRAFT_CONSENT_CLOCK, .snapshot = base->wall_ns};
+    const struct dgraft_consent commit = {.kind = DGRAFT_CONSENT_COMMIT, .snapshot = base->commit};
+    const size_t bytes = dgraft_frame_encode_consent(&header, &clock, frames);
+    return bytes + dgraft_frame_encode_consent(&header, &commit, frames + bytes);
+}
+
 const char *dgraft_base_check(const struct base *base, const struct dgraft_core_status *core)
 {
     if (base->commit != core->commit || base->leads != (core->role == DGRAFT_ROLE_LEADER)) {

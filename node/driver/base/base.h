@@ -120,6 +120,10 @@ void dgraft_base_log(struct base *base, enum dgraft_log_level level, const char 
     __attribute__((format(printf, 3, 4)));
 void dgraft_base_vlog(struct base *base, enum dgraft_log_level level, const char *format, va_list arguments)
     __attribute__((format(printf, 3, 0)));
+/* Writes the two frames that go with every ABOUT, REPORT and message about votes: this node's time of day, and its
+ * commit index. Returns their size. */
+#define BASE_NEWS_BYTES_MAX (2 * DGRAFT_FRAME_HEAD_MAX)
+size_t dgraft_base_encode_news(const struct base *base, dgraft_node_set to, uint8_t *frames);
 /* Returns the size of the log's segments. */
 static inline uint64_t dgraft_base_segment_bytes(const struct base *base)
 {

@@ -52,7 +52,7 @@ void dgraft_peers_warn_remembered(struct peers *peers, dgraft_node_id by)
         "node %u remembers another disk of node %u: this cluster exists already, and this new disk "
         "does not vote. If another node %u runs, this one was made with the wrong number. To keep the "
         "cluster's data, move %.200s aside and make it again with %s. Node %u may hold the last copy of that "
-        "data: stop it only if the data is no longer wanted",
+        "data: format it again only if the data is no longer wanted",
         by, base->identity.node, base->identity.node, base->options.directory,
         replacement_advice(base->identity.node, advice), by);
 }

@@ -77,15 +77,23 @@ static void classify(struct sender *sender, enum dgraft_message_type type, dgraf
     }
 }
 
+/* The news goes before a vote, in the same datagram. So a candidate knows its voters' clocks when it stamps its first
+ * entry, and learns from a refusal what it lacks. */
 void dgraft_sender_send_message(struct sender *sender, const struct dgraft_message *message, dgraft_node_set receivers,
                                 dgraft_time_ns wake_at_ns)
 {
-    uint8_t head[DGRAFT_FRAME_HEAD_MAX]; /* it is small, and the transport copies it */
-    struct dgraft_outgoing frame = {.to = receivers, .class_ = DGRAFT_SEND_ONE_WAY};
-    sender->pieces.items[0] = (struct iovec){.iov_base = head, .iov_len = 0};
-    sender->pieces.count = 1;
+    uint8_t frames[BASE_NEWS_BYTES_MAX + DGRAFT_FRAME_HEAD_MAX]; /* they are small, and the transport copies them */
+    const struct dgraft_frame_header header = dgraft_base_frame_header(sender->base, receivers);
+    struct iovec piece = {.iov_base = frames};
+    struct dgraft_outgoing frame = {.to = receivers, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = &piece, .piece_count = 1};
     classify(sender, message->type, wake_at_ns, &frame);
-    (void)dgraft_sender_send_pieces(sender, message, frame, (struct frame_options){0});
+
+    const bool is_about_votes = frame.class_ != DGRAFT_SEND_ONE_WAY;
+    if (is_about_votes) {
+        piece.iov_len = dgraft_base_encode_news(sender->base, receivers, frames);
+    }
+    piece.iov_len += dgraft_frame_encode(&header, message, NULL, 0, frames + piece.iov_len);
+    (void)dgraft_sender_send_frame(sender, &frame, (struct frame_options){0});
 }
 
 void dgraft_sender_send_payload(struct sender *sender, const struct dgraft_action_send *send,

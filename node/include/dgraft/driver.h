@@ -41,8 +41,8 @@ struct dgraft_applied {
     uint16_t tag;           /* the proposal's `tag` */
     const uint8_t *payload; /* contiguous view, valid during the call */
     uint32_t payload_bytes;
-    /* The leader's time of day when the command was proposed; the same on every node. Log time never falls: while it is
-     * ahead of the leader's clock, it advances at 63/64 of that clock's speed. */
+    /* The time of day when the command was proposed, by the clocks of a majority; the same on every node. Log time never
+     * falls: while it is ahead of those clocks, it advances at 63/64 of their speed. */
     uint64_t log_time_ns;
     dgraft_index session; /* 0: the command belongs to no session */
     uint64_t sequence;    /* the command's number in the session */
@@ -747,6 +747,11 @@ struct dgraft_driver_status {
     bool own_files_fill;
     /* On a leader: followers that have twice had to begin again with a newer snapshot, and are still behind. */
     dgraft_node_set too_slow;
+    /* By how much this node's time of day is ahead of the majority's; negative if it is behind. 0: it is not known to
+     * differ by five seconds or more. */
+    int64_t clock_error_ns;
+    /* The initial members that must still answer before this node may become the cluster's first leader. */
+    dgraft_node_set awaited;
 };
 
 /* Fills in the node's current status. Call it on the loop's thread. */

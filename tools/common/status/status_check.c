@@ -114,3 +114,17 @@ uint64_t status_differs_at(json_t *mine, const json_t *other)
     }
     return 0;
 }
+
+dgraft_node_set status_set_of_node(uint64_t node)
+{
+    return node >= 1 && node <= DGRAFT_NODE_ID_MAX ? dgraft_node_set_of((dgraft_node_id)node) : 0;
+}
+
+dgraft_node_set status_nodes_in(const json_t *array)
+{
+    dgraft_node_set nodes = 0;
+    for (size_t i = 0; i < json_array_size(array); i++) {
+        nodes |= status_set_of_node((uint64_t)json_integer_value(json_array_get(array, i)));
+    }
+    return nodes;
+}

@@ -33,6 +33,10 @@ void status_check_add(struct status_check *check, struct status_cause cause);
 /* Notes the servers that run, but refuse to give their status. */
 void status_check_note_refusals(struct status_check *check);
 
+/* Return the set of one node, and that of the nodes in an array. Invalid ids are left out. */
+dgraft_node_set status_set_of_node(uint64_t node);
+dgraft_node_set status_nodes_in(const json_t *array);
+
 /* Returns how long ago something happened, as reported by a server. */
 uint64_t status_since(const json_t *object, const char *name);
 

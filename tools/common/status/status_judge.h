@@ -138,6 +138,8 @@ enum status_severity {
     X(UNSUPPORTED, "unsupported_release", STATUS_NOTE, describe_unsupported)                                           \
     /* the log's time is `ahead_ms` ahead of its clock */                                                              \
     X(TIME_AHEAD, "log_time_ahead", STATUS_NOTE, describe_time_ahead)                                                  \
+    /* its clock is `ahead_ms` ahead of the majority's, or `behind_ms` behind it */                                    \
+    X(CLOCK_DIFFERS, "clock_differs", STATUS_NOTE, describe_clock_differs)                                             \
     /* its state has no room, as its `message` says */                                                                 \
     X(NOT_STORED, "state_not_stored", STATUS_FAULT, describe_not_stored)                                               \
     /* its log takes no entries until a snapshot has made room; `message`, if set, says what hinders that */           \
@@ -173,6 +175,7 @@ struct status_cause {
     uint64_t version;
     uint64_t cluster_version; /* 0: unknown */
     uint64_t ahead_ms;
+    uint64_t behind_ms;
 
     const char *address; /* from the list of members */
     const char *server;  /* an address at which this client got an answer */
@@ -183,6 +186,7 @@ struct status_cause {
 
     unsigned voter_groups; /* SILENT: a bit for each group of voters that lacks it (status_check.h) */
     bool must_start;       /* SILENT: it is among the voters that FEW_ANSWER asks for */
+    bool is_first_start;   /* FEW_ANSWER: the cluster is new, and waits for all its initial members */
     bool has_other_key;    /* SILENT: a server has refused its key */
     bool own_files_fill;   /* DISK_FULL, DISK_SHORT, SNAPSHOT_FAILED: there are hardly any other files to remove */
     bool has_other_disk;   /* ELSEWHERE, LEADER_HIDDEN: a node with another disk answers at `address` */

@@ -1,5 +1,5 @@
 /* Finds out what is wrong with the members' programs: their states or results differ, they are too old for the cluster,
- * or the log's time is ahead of their clocks. The members have compared themselves; this sums up their reports. */
+ * or their clocks are wrong. The members have compared themselves; this sums up their reports. */
 #include "status_check.h"
 
 /* Clocks that are set by hand, or not at all, differ by less. */
@@ -50,20 +50,6 @@ static bool is_judged(const struct status_check *check, const struct status_row 
            status_row_of(check, check->now, row->node) == row;
 }
 
-static dgraft_node_set set_of_node(uint64_t node)
-{
-    return node >= 1 && node <= DGRAFT_NODE_ID_MAX ? dgraft_node_set_of((dgraft_node_id)node) : 0;
-}
-
-static dgraft_node_set nodes_in(const json_t *array)
-{
-    dgraft_node_set nodes = 0;
-    for (size_t i = 0; i < json_array_size(array); i++) {
-        nodes |= set_of_node((uint64_t)json_integer_value(json_array_get(array, i)));
-    }
-    return nodes;
-}
-
 /* Adds one cause for all reports of a difference. It has the earliest range: a member that was restarted has seen only
  * later entries. */
 static void judge_difference(struct status_check *check, enum status_cause_kind kind, const char *name)
@@ -75,8 +61,8 @@ static void judge_difference(struct status_check *check, enum status_cause_kind 
         if (!json_is_object(difference) || !is_judged(check, row)) {
             continue;
         }
-        cause.nodes |= set_of_node(row->node) | nodes_in(json_object_get(difference, "members"));
-        minority |= nodes_in(json_object_get(difference, "minority"));
+        cause.nodes |= status_set_of_node(row->node) | status_nodes_in(json_object_get(difference, "members"));
+        minority |= status_nodes_in(json_object_get(difference, "minority"));
         if (status_number(difference, "last") < cause.other_index) {
             cause.index = status_number(difference, "first");
             cause.other_index = status_number(difference, "last");
@@ -103,6 +89,21 @@ static void judge_release(struct status_check *check, const struct status_row *r
     }
 }
 
+/* Returns whether the member's clock differs from the majority's. */
+static bool judge_clock(struct status_check *check, const struct status_row *row)
+{
+    const struct status_cause cause = {.kind = STATUS_CAUSE_CLOCK_DIFFERS,
+                                       .node = row->node,
+                                       .ahead_ms = status_number(row->json, "clock_ahead_ms"),
+                                       .behind_ms = status_number(row->json, "clock_behind_ms"),
+                                       .since_ms = STATUS_UNKNOWN_MS};
+    if (cause.ahead_ms == 0 && cause.behind_ms == 0) {
+        return false;
+    }
+    status_check_add(check, cause);
+    return true;
+}
+
 void status_judge_program(struct status_check *check)
 {
     struct status_cause ahead = {.kind = STATUS_CAUSE_TIME_AHEAD, .since_ms = STATUS_UNKNOWN_MS};
@@ -121,13 +122,13 @@ void status_judge_program(struct status_check *check)
                                                           .index = loaded,
                                                           .since_ms = STATUS_UNKNOWN_MS});
         } else if (knows_it_is_wrong(row) &&
-                   nodes_in(json_object_get(comparison_field(row, "states"), "minority")) == 0) {
+                   status_nodes_in(json_object_get(comparison_field(row, "states"), "minority")) == 0) {
             status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_UNHEALTHY,
                                                           .node = row->node,
                                                           .since_ms = STATUS_UNKNOWN_MS,
                                                           .message = json_string_value(comparison_field(row, "why"))});
         }
-        if (status_number(row->json, "log_time_ahead_ms") > ahead.ahead_ms) {
+        if (!judge_clock(check, row) && status_number(row->json, "log_time_ahead_ms") > ahead.ahead_ms) {
             ahead.node = row->node;
             ahead.ahead_ms = status_number(row->json, "log_time_ahead_ms");
         }

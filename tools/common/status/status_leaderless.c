@@ -70,6 +70,20 @@ static void judge_missing(struct status_check *check, struct status_cause *cause
     }
 }
 
+/* Returns whether a new cluster waits for initial members that do not answer, and sets `must_start` in their causes. */
+static bool judge_awaited(struct status_check *check, struct status_cause *cause)
+{
+    const dgraft_node_set awaited = status_nodes_in(json_object_get(check->out->best->json, "awaited"));
+    for (unsigned i = 0; i < check->out->count; i++) {
+        struct status_cause *silent = &check->out->causes[i];
+        if (silent->kind == STATUS_CAUSE_SILENT && (awaited & status_set_of_node(silent->node)) != 0) {
+            silent->must_start = true;
+            cause->count = ++cause->silent_count;
+        }
+    }
+    return cause->count != 0;
+}
+
 /* Returns whether a node has heard its leader since the first poll. */
 static bool hears_leader(const struct status_check *check, const struct status_row *row)
 {
@@ -134,7 +148,10 @@ void status_judge_leaderless(struct status_check *check)
     check->out->lacks_entries =
         voters->damaged > 0 && voters->answering - voters->mute - voters->damaged < status_majority_of(voters);
     cause = (struct status_cause){.since_ms = cause.since_ms};
-    if (present != STATUS_CAUSE_NONE || outgoing != STATUS_CAUSE_NONE) {
+    if ((present == STATUS_CAUSE_NONE || present == STATUS_CAUSE_FEW_ANSWER) && judge_awaited(check, &cause)) {
+        cause.kind = STATUS_CAUSE_FEW_ANSWER;
+        cause.is_first_start = true;
+    } else if (present != STATUS_CAUSE_NONE || outgoing != STATUS_CAUSE_NONE) {
         /* The kinds are in the order of their weight. */
         cause.kind =
             present == STATUS_CAUSE_NONE || (outgoing != STATUS_CAUSE_NONE && outgoing < present) ? outgoing : present;

@@ -91,3 +91,12 @@ void describe_time_ahead(struct line *line, const struct status_judgement *judge
     line_add(line, " ahead of the clock of node %" PRIu64, cause->node);
     status_text_remedy(line, judged, cause->node, TROUBLE_CLOCK);
 }
+
+void describe_clock_differs(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
+{
+    (void)judged;
+    line_add(line, "; the clock of node %" PRIu64 " is ", cause->node);
+    line_add_duration(line, cause->ahead_ms + cause->behind_ms);
+    line_add(line, " %s the other members'", cause->ahead_ms != 0 ? "ahead of" : "behind");
+    line_add(line_begin_advice(line), ": check their time service");
+}

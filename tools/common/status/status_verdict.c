@@ -99,7 +99,7 @@ static int rank_of(const struct status_cause *cause)
         return 2; /* the member knows why its snapshot fails, which may not be for lack of space */
     }
     return cause->node != 0 && cause->kind != STATUS_CAUSE_CLAIMED && cause->kind != STATUS_CAUSE_TIME_AHEAD &&
-           cause->kind != STATUS_CAUSE_UNSUPPORTED;
+           cause->kind != STATUS_CAUSE_CLOCK_DIFFERS && cause->kind != STATUS_CAUSE_UNSUPPORTED;
 }
 
 static bool has_advice(const struct status_judgement *judged, const struct status_cause *cause)

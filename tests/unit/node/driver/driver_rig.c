@@ -180,7 +180,11 @@ enum dgraft_status rig_start(struct rig_cluster *cluster, dgraft_node_id id, str
     node->options.fs = memory_fs_seam(node->disk);
     node->options.transport = node->transport;
     node->options.fragment_seed = cluster->now_ns + id;
-    return dgraft_driver_open(&node->options, cluster->now_ns, &node->driver, why);
+    const enum dgraft_status status = dgraft_driver_open(&node->options, cluster->now_ns, &node->driver, why);
+    if (status == DGRAFT_OK && cluster->have_met) {
+        dgraft_driver_skip_first_meeting(node->driver);
+    }
+    return status;
 }
 
 void rig_start_all(struct rig_cluster *cluster)
@@ -240,7 +244,8 @@ static bool work(struct rig_node *node)
 static void run_turn(const struct rig_cluster *cluster, struct rig_node *node)
 {
     const bool is_wanted = !cluster->rests || dgraft_driver_wake_at(node->driver) == 0;
-    const uint64_t wall_ns = cluster->lacks_clock ? 0 : cluster->wall_offset_ns + cluster->now_ns;
+    const uint64_t wall_ns =
+        cluster->lacks_clock ? 0 : cluster->wall_offset_ns + cluster->now_ns + (uint64_t)node->clock_error_ns;
     if (is_wanted || dgraft_driver_idle_turn(node->driver, cluster->now_ns, wall_ns) == 0) {
         dgraft_driver_turn(node->driver, cluster->now_ns, wall_ns);
         node->whole_turns++;

@@ -38,6 +38,7 @@ struct rig_node {
     bool stalls;                  /* its log's writes do not end */
     bool files_stall;             /* its work on other files does not begin */
     uint64_t crash_at;            /* stops for good before this step; 0: never */
+    int64_t clock_error_ns;       /* of its time of day */
     dgraft_time_ns busy_until_ns; /* it has no turn before this time */
 };
 
@@ -55,6 +56,7 @@ struct rig_cluster {
     uint64_t proposed;
     uint32_t payload_bytes;          /* of a command, at least 8 */
     bool rests;                      /* nodes try an idle turn first */
+    bool have_met;                   /* a majority elects the first leader, as with replica.h */
     bool has_connections;            /* transports say so, from a node's next start on */
     bool sealed;                     /* with a key, from a node's next start on */
     dgraft_memory_deliver *overhear; /* called for each datagram, whatever becomes of it; NULL: nobody listens */

@@ -8,8 +8,8 @@
  *        6      2  tag: a number that the user gives the command
  *        8      8  index
  *       16      8  term
- *       24      8  log time in ns: the leader's time of day when it encoded the entry. It never decreases in a log:
- *                  while that clock is behind the log, the time runs on from the last entry's
+ *       24      8  log time in ns: the cluster's time of day when the entry was encoded. It never decreases in a log:
+ *                  while the clocks are behind the log, the time runs on from the last entry's
  *       32      4  CRC32C of the payload
  *       36      4  CRC32C of bytes 0 to 35
  *       40      n  payload, then zeros up to a multiple of 8; session_entry.h says what sessions add to it */
@@ -41,7 +41,7 @@ struct dgraft_record {
     struct dgraft_entry entry; /* index, term, kind, payload_bytes, checksum */
     uint16_t tag;              /* a number that the user gives the command */
     uint8_t flags;             /* DGRAFT_RECORD_IN_SESSION or 0 */
-    uint64_t log_time_ns;      /* the leader's time of day, unless that is behind the log: see above */
+    uint64_t log_time_ns;      /* the cluster's time of day, unless that is behind the log: see above */
     const uint8_t *payload;    /* view of the decoded buffer; NULL if only a header was decoded */
 };
 

@@ -64,6 +64,7 @@ static void hear(void *context, enum dgraft_log_level level, const char *text)
 static void prepare(uint64_t snapshot_every)
 {
     rig_open(&cluster, RIG_NODES, snapshot_every, 4, 1000);
+    cluster.have_met = true; /* some tests cut a member off from the start */
     for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
         struct dgraft_driver_options *options = &cluster.nodes[id].options;
         options->forward = true; /* commands then have results */

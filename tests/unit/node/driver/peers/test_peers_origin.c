@@ -10,6 +10,7 @@ static struct rig_cluster cluster;
 static void start(dgraft_node_id id, uint64_t origin)
 {
     struct dgraft_why why = {.text = ""};
+    cluster.have_met = true; /* a restored log has entries, so it waits for nobody */
     cr_assert_eq(rig_start(&cluster, id, &why), DGRAFT_OK, "%s", why.text);
     cluster.nodes[id].driver->peers.admission.origin = origin;
 }
