@@ -8,6 +8,7 @@ dgraft_add_test(sim/slice TIER quick KIND sim COMMAND dgraft_sim --seeds 40 --sl
 dgraft_add_test(sim/icmp TIER quick KIND sim COMMAND dgraft_sim --seeds 20 --slice --acts icmp)
 dgraft_add_test(sim/forward TIER quick KIND sim COMMAND dgraft_sim --seeds 20 --slice --acts forward)
 dgraft_add_test(sim/programs TIER quick KIND sim COMMAND dgraft_sim --seeds 12 --slice --acts digest,upgrade,clock)
+dgraft_add_test(sim/wrong_minority TIER ci KIND sim COMMAND dgraft_sim --seeds 30 --slice --acts skew,revert)
 dgraft_add_test(sim/stored TIER ci KIND sim COMMAND dgraft_sim --seeds 300 --acts stored)
 dgraft_add_test(sim/space TIER ci KIND sim COMMAND dgraft_sim --seeds 16 --acts space)
 dgraft_add_test(sim/space_old_files TIER ci KIND sim COMMAND dgraft_sim --seed 3698 --acts space)

@@ -6,7 +6,7 @@ add_library(simulator STATIC
     acts/sim_clients.c acts/sim_compare.c acts/sim_copies.c acts/sim_crowd.c acts/sim_durable.c acts/sim_faults.c
     acts/sim_forward.c acts/sim_lag.c acts/sim_leaders.c acts/sim_leave.c acts/sim_loss.c acts/sim_nat.c
     acts/sim_operator.c acts/sim_ports.c acts/sim_recreate.c acts/sim_replica.c acts/sim_rot.c acts/sim_sessions.c
-    acts/sim_short.c acts/sim_stage.c acts/sim_steady.c acts/sim_transfers.c acts/sim_versions.c
+    acts/sim_short.c acts/sim_skew.c acts/sim_stage.c acts/sim_steady.c acts/sim_transfers.c acts/sim_versions.c
     campaign/sim_campaign.c campaign/sim_command.c campaign/sim_counts.c campaign/sim_plan.c campaign/sim_replay.c
     campaign/sim_trace.c
     checks/sim_causes.c checks/sim_check.c checks/sim_check_disk.c checks/sim_check_sessions.c

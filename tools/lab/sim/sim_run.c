@@ -542,8 +542,8 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
             stays_quiet(run) && sim_calls_healed(run) && sim_calls_steady(run) && sim_calls_check(run) &&
             sim_causes_check(run) && sim_leaders(run) && sim_transfers(run) && sim_low_on_space(run) &&
             sim_compare_flaw(run) && sim_forward_check_order(run) && sim_forward_check_copies(run) && sim_leave(run) &&
-            sim_health(run) && sim_lag(run) && sim_crowd(run) && sim_volume(run) && sim_history_check(run) &&
-            sim_kv(run) && sim_stored(run) && sim_life(run) && sim_callers(run)) {
+            sim_health(run) && sim_lag(run) && sim_skew(run) && sim_crowd(run) && sim_volume(run) && sim_revert(run) &&
+            sim_history_check(run) && sim_kv(run) && sim_stored(run) && sim_life(run) && sim_callers(run)) {
             sim_stored_space(run);
         }
     }

@@ -12,6 +12,7 @@
  *   sim_program.c   a program whose callbacks take long, or end it
  *   sim_compare.c   digests, and a member that is made to differ
  *   sim_versions.c  newer and older programs, upgrades, and clocks that jump
+ *   sim_skew.c      leases while the clocks of a minority are wrong
  *   sim_short.c     disks that all run out of space together
  *   sim_transfers.c bulk data on slow links
  *   sim_leaders.c   members that should lead
@@ -20,7 +21,7 @@
  *   sim_lag.c       followers whose programs are slower than the leader's
  *   sim_crowd.c     a session table that is full
  *   sim_volume.c    small volumes, on which the log waits for snapshots; sim_volume.h lists the other files
- *   sim_copies.c    a directory that is replaced by an older copy
+ *   sim_copies.c    directories that are replaced by older copies
  *   sim_recreate.c  a cluster that replaces another, of which a disk is left
  *   sim_operator.c  an operator who follows the manual, at any time
  *   sim_calls.c     programs that make the calls of replica.h; sim_calls.h lists the other files
@@ -110,6 +111,7 @@ struct sim_plan {
     uint32_t payload_bytes;    /* of each of them, unless they are plain */
     uint32_t drift_ppm;        /* of clocks */
     bool leases;
+    bool members_have_met;   /* as those of replica.h have, so that a majority elects the first leader */
     uint64_t write_stall_ns; /* 0: a leader with a slow disk does not step aside */
     uint32_t lag_entries;
     uint64_t segment_bytes;
@@ -689,6 +691,10 @@ bool sim_health(struct sim_run *run);
 /* L-LAG: slow followers hold the leader back, but do not stop it. */
 bool sim_lag(struct sim_run *run);
 
+/* sim_skew.c */
+/* I-SKEW and L-SKEW: only the clocks of a majority move the log's time. */
+bool sim_skew(struct sim_run *run);
+
 /* sim_crowd.c */
 /* I-KEEP: a snapshot of a full session table has the removed members and the digest. */
 bool sim_crowd(struct sim_run *run);
@@ -702,6 +708,8 @@ bool sim_volume(struct sim_run *run);
 /* Copies a node's directory or, if there is a copy, replaces the directory by it. */
 void sim_set_back(struct sim_run *run);
 void sim_copy_free(struct sim_run *run);
+/* Sets back all voters but one. No other trial can follow it. */
+bool sim_revert(struct sim_run *run);
 
 /* sim_recreate.c */
 /* Creates the cluster again, while one old disk is left. */
@@ -764,6 +772,7 @@ void sim_client(struct sim_run *run);
 struct sim_operation *sim_propose(struct sim_run *run, struct sim_node *node, uint32_t payload_bytes);
 void sim_read(struct sim_run *run, struct sim_node *node);
 void sim_transfer(struct sim_run *run, struct sim_node *node);
+void sim_hand_over(struct sim_node *node, dgraft_node_id target);
 bool sim_history_check(struct sim_run *run);
 void sim_clients_free(struct sim_run *run);
 

@@ -151,6 +151,8 @@ void sim_acts_draw(struct sim_run *run)
     }
 
     plan->outdated = sim_random_next(&run->program_random);
+    plan->members_have_met = sim_does(run, SIM_ACT_LATE) || sim_does(run, SIM_ACT_CALLS) ||
+                             (sim_does(run, SIM_ACT_RECREATE) && run->options.seed % 2 == 0);
     if ((plan->acts & changing) != 0 && plan->churn == 0) {
         plan->churn = (uint32_t)sim_random_between(random, 50000, 500000);
     }

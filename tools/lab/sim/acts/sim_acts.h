@@ -45,7 +45,9 @@
     X(LIFE, "life", ACT_LIFE, 150000)                                                                                  \
     X(CALLERS, "callers", ACT_CALLERS, 100000)                                                                         \
     X(VOLUME, "volume", ACT_VOLUME, 100000)                                                                            \
-    X(SPACE, "space", ACT_SPACE, 50000)
+    X(SPACE, "space", ACT_SPACE, 50000)                                                                                \
+    X(SKEW, "skew", ACT_SKEW, 100000)                                                                                  \
+    X(REVERT, "revert", ACT_REVERT, 100000)
 
 enum sim_act {
 #define SIM_ACT_ENUM(name, text, count, share) SIM_ACT_##name,

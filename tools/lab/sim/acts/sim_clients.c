@@ -211,22 +211,24 @@ static void transfer_ended(void *context, enum dgraft_outcome how, dgraft_node_i
     counts[SIM_COUNT_TRANSFER_REFUSED] += how == DGRAFT_OUTCOME_NOT_LEADER || how == DGRAFT_OUTCOME_INVALID;
 }
 
-void sim_transfer(struct sim_run *run, struct sim_node *node)
+void sim_hand_over(struct sim_node *node, dgraft_node_id target)
 {
-    struct dgraft_transfer transfer = {.context = node, .ended = transfer_ended};
-
-    if (node->driver == NULL) {
-        return;
-    }
-    transfer.target = (dgraft_node_id)sim_random_below(&run->random, run->plan.nodes + 1);
+    struct sim_run *run = node->run;
     const struct dgraft_transfer kept = node->transfer;
-    node->transfer = transfer;
+    node->transfer = (struct dgraft_transfer){.context = node, .target = target, .ended = transfer_ended};
     if (dgraft_driver_transfer(node->driver, &node->transfer) != DGRAFT_OK) {
         node->transfer = kept; /* one is under way */
         return;
     }
-    sim_trace_line(&run->trace, node->id, "is to hand over to node %u", transfer.target);
+    sim_trace_line(&run->trace, node->id, "is to hand over to node %u", target);
     sim_node_plan_turn(node, run->now_ns);
+}
+
+void sim_transfer(struct sim_run *run, struct sim_node *node)
+{
+    if (node->driver != NULL) {
+        sim_hand_over(node, (dgraft_node_id)sim_random_below(&run->random, run->plan.nodes + 1));
+    }
 }
 
 static uint32_t draw_bytes(struct sim_run *run)

@@ -7,10 +7,16 @@
  * this disk, and its vote cannot elect a node with a shorter log. This includes voters that were removed since, because
  * the copy still counts them. A copy from a time when the node was the only voter is never used, because that node
  * would lead without asking any other. The test is that the node catches up again, even with a leader that remembers
- * its acknowledgements. */
-#include "sim_run.h"
+ * its acknowledgements.
+ *
+ * The act "revert" sets back all voters but one, in the healthy cluster at the end of a run. That one keeps running, or
+ * starts first. I-LC must still hold: the others elect none of themselves while they lack its entries. */
+#include "sim_stage.h"
 
 #include <stdlib.h>
+
+#define REVERTED_ENTRIES  6u
+#define REVERTED_TIMEOUTS 40u /* longer than a report stays fresh */
 
 struct sim_copy {
     dgraft_node_id node;
@@ -19,36 +25,57 @@ struct sim_copy {
     uint64_t successor;
 };
 
-void sim_copy_free(struct sim_run *run)
+static void free_copy(struct sim_copy *copy)
 {
-    if (run->copy != NULL) {
-        dgraft_sim_disk_close(run->copy->disk);
-        sim_ghost_free(&run->copy->ghost);
-        free(run->copy);
-        run->copy = NULL;
+    if (copy != NULL) {
+        dgraft_sim_disk_close(copy->disk);
+        sim_ghost_free(&copy->ghost);
+        free(copy);
     }
 }
 
-static void take_copy(struct sim_run *run)
+void sim_copy_free(struct sim_run *run)
 {
-    struct sim_node *node = &run->nodes[sim_random_between(&run->acts_random, 1, run->plan.nodes)];
-    if (node->driver == NULL || node->check != &run->check) {
-        return;
-    }
+    free_copy(run->copy);
+    run->copy = NULL;
+}
 
+/* Kills a node, and copies its directory. Returns NULL after a finding. */
+static struct sim_copy *copy_directory(struct sim_node *node)
+{
+    struct sim_run *run = node->run;
     sim_node_crash(node, SIM_CRASH_PROCESS);
     struct sim_copy *copy = calloc(1, sizeof *copy);
     if (copy == NULL || (copy->disk = dgraft_sim_disk_copy(node->disk)) == NULL ||
         !sim_ghost_copy(node->check, node->id, &copy->ghost)) {
         free(copy);
         sim_check_fail(&run->check, "out of memory");
-        return;
+        return NULL;
     }
 
     copy->node = node->id;
     copy->successor = node->successor;
-    run->copy = copy;
     sim_trace_line(&run->trace, node->id, "its directory is copied");
+    return copy;
+}
+
+/* Gives the copy's disk to its node, which must be down. */
+static void put_back(struct sim_node *node, struct sim_copy *copy)
+{
+    dgraft_sim_disk_close(node->disk);
+    node->disk = copy->disk;
+    copy->disk = NULL;
+    node->stored_elsewhere = true;
+    sim_check_set_back(node->check, node->id, &copy->ghost);
+    sim_trace_line(&node->run->trace, node->id, "its directory is set back to the copy");
+}
+
+static void take_copy(struct sim_run *run)
+{
+    struct sim_node *node = &run->nodes[sim_random_between(&run->acts_random, 1, run->plan.nodes)];
+    if (node->driver != NULL && node->check == &run->check) {
+        run->copy = copy_directory(node);
+    }
 }
 
 /* Returns whether a voter has everything on the disk that will be replaced, and more than the copy. */
@@ -138,14 +165,72 @@ void sim_set_back(struct sim_run *run)
         return;
     }
 
-    dgraft_sim_disk_close(node->disk);
     run->set_back = node->id;
     run->held = sim_ghost_last(&run->check.ghosts[node->id]);
-    node->disk = run->copy->disk;
-    run->copy->disk = NULL;
-    node->stored_elsewhere = true;
-    sim_check_set_back(node->check, node->id, &run->copy->ghost);
+    put_back(node, run->copy);
     sim_copy_free(run);
     run->counts.of[SIM_COUNT_ACT_COPY]++;
-    sim_trace_line(&run->trace, node->id, "its directory is set back to the copy");
+}
+
+/* A start knows the commit index of the last write, which trails the log. So one command would not be enough. */
+static bool commit_commands(struct sim_run *run, dgraft_node_set members)
+{
+    const dgraft_index enough = run->check.committed_last + REVERTED_ENTRIES;
+    struct sim_node *leader = sim_stage_settle(run, members);
+    while (leader != NULL && run->check.committed_last < enough) {
+        (void)sim_propose(run, leader, SIM_COMMAND_BYTES_MIN);
+        leader = sim_stage_settle(run, members);
+    }
+    return leader != NULL;
+}
+
+static bool revert_voters(struct sim_run *run, const struct dgraft_membership *membership, struct sim_copy **copies)
+{
+    struct sim_node *survivor = sim_stage_pick(run, SIM_ACT_REVERT, membership->voters);
+    const dgraft_node_set reverted = membership->voters & ~dgraft_node_set_of(survivor->id);
+    for (dgraft_node_set left = reverted; left != 0; left &= left - 1) {
+        const dgraft_node_id id = dgraft_node_set_first(left);
+        copies[id] = copy_directory(&run->nodes[id]);
+        sim_node_open(&run->nodes[id]);
+    }
+    if (!commit_commands(run, dgraft_membership_all(membership))) {
+        return false;
+    }
+
+    for (dgraft_node_set left = reverted; left != 0; left &= left - 1) {
+        sim_node_crash(&run->nodes[dgraft_node_set_first(left)], SIM_CRASH_PROCESS);
+    }
+    if (sim_random_chance(&run->act_random[SIM_ACT_REVERT], SIM_PERCENT(50))) {
+        sim_stage_restart(survivor);
+    }
+    for (dgraft_node_set left = reverted; left != 0; left &= left - 1) {
+        const dgraft_node_id id = dgraft_node_set_first(left);
+        put_back(&run->nodes[id], copies[id]);
+        sim_node_open(&run->nodes[id]);
+    }
+
+    run->counts.of[SIM_COUNT_ACT_REVERT]++;
+    return sim_go_on(run, run->now_ns + REVERTED_TIMEOUTS * run->election_timeout_ns);
+}
+
+bool sim_revert(struct sim_run *run)
+{
+    const struct sim_node *leader = sim_only_leader(run);
+    if (!sim_does(run, SIM_ACT_REVERT) || sim_does(run, SIM_ACT_VOLUME) || !sim_stage_is_clear(run) || leader == NULL) {
+        return true;
+    }
+
+    const struct dgraft_membership membership = sim_stage_status(leader).core.membership;
+    if (dgraft_node_set_count(membership.voters) < 3) {
+        return true; /* no majority can do without the survivor */
+    }
+
+    struct sim_copy *copies[SIM_NODES_MAX] = {NULL};
+    run->stages_health = true;
+    const bool holds =
+        sim_stage_settle(run, dgraft_membership_all(&membership)) != NULL && revert_voters(run, &membership, copies);
+    for (dgraft_node_id id = 1; id <= run->plan.nodes; id++) {
+        free_copy(copies[id]);
+    }
+    return holds;
 }

@@ -197,9 +197,23 @@ static bool others_elect(const struct sim_run *run, dgraft_node_id old)
     return 2 * count > run->plan.initial_members;
 }
 
+/* Whether or not its node runs, the old disk of an initial member prevents a first election. */
+static void check_all_are_new(struct sim_run *run, const struct sim_node *leader)
+{
+    for (dgraft_node_id id = 1; id <= run->plan.initial_members; id++) {
+        if (run->nodes[id].check == run->before) {
+            sim_check_fail(&run->check, "I-FOUND: new disks elect node %u, although node %u has the old cluster's data",
+                           leader->id, id);
+        }
+    }
+}
+
 void sim_check_creation(struct sim_run *run, const struct sim_node *leader)
 {
     const uint64_t long_ns = REMEMBERED_TIMEOUTS * run->election_timeout_ns;
+    if (leader->check == &run->check && !run->plan.members_have_met) {
+        check_all_are_new(run, leader);
+    }
     if (run->before == NULL || leader->check != &run->check || run->check.committed_last > 1 || run->storming ||
         run->now_ns < run->parted_ns + long_ns) {
         return;

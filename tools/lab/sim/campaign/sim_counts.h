@@ -174,6 +174,8 @@
     X(VOLUME_RECOVERED, "clusters whose snapshots were hindered on small volumes")                                     \
     X(VOLUME_REMOVED, "members that were removed while all saves failed")                                              \
     X(ACT_LAG, "clusters whose slow followers held the leader back")                                                   \
+    X(ACT_SKEW, "clusters whose leases held under a minority's wrong clocks")                                          \
+    X(ACT_REVERT, "clusters in which a majority was set back")                                                         \
     X(ACT_HEALTH, "clusters that reported their hanging disks and unheard members")                                    \
     X(ACT_LEADERS, "clusters whose preferred member led after the faults")                                             \
     X(LEADERS_SOON, "of those, within ten election timeouts")                                                          \

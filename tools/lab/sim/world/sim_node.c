@@ -313,6 +313,9 @@ void sim_node_open(struct sim_node *node)
         return;
     }
 
+    if (run->plan.members_have_met) {
+        dgraft_driver_skip_first_meeting(node->driver);
+    }
     sim_durable_opened(node);
     sim_replica_opened(node);
     dgraft_driver_status(node->driver, &status);
