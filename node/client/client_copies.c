@@ -14,7 +14,7 @@ static struct probe_timer *timer_of(struct client_engine *client, const struct c
     return client_is_command(request) ? &client->copies.commands : &client->copies.reads;
 }
 
-/* Returns whether no duplicate can make the request's outcome false. raftd may refuse a change, and do its copy. */
+/* Returns whether no duplicate can put the request in doubt. raftd may refuse a change, and do its copy. */
 static bool tolerates_duplicates(const struct client_engine *client, const struct client_request *request)
 {
     return request->class_ == CLASS_READ || (client_is_command(request) && client->frontend->prompt_ns != 0);

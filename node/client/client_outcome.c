@@ -4,37 +4,29 @@
  *  1 a read        anything                           NOT_DONE                     NOT_DONE
  *  2 never sent    anything                           NOT_DONE                     NOT_DONE
  *  3 any           a refusal of all attempts          NOT_DONE                     NOT_DONE
- *  4 an operation  a refusal of one attempt           NOT_DONE                     NOT_DONE
- *  5 a command     a refusal of one attempt           NOT_DONE                     UNKNOWN
- *  6 a command     NO_SESSION, promptly               NOT_DONE                     UNKNOWN
- *  7 a put         its timeout                        NOT_DONE                     UNKNOWN
- *  8 any           anything else                      UNKNOWN                      UNKNOWN
+ *  4 a command     NO_SESSION, promptly               NOT_DONE                     UNKNOWN
+ *  5 any           anything else                      UNKNOWN                      UNKNOWN
+ *
+ * The client's own OPEN and CLOSE count as reads, because they change nothing for its owner.
  *
  * The network may have duplicated an attempt. So an answer speaks only for the copy that it answers, and most endings
- * leave a command UNKNOWN. Rows 5 and 7 accept that risk for raftd, as kv.h says. */
+ * leave a request UNKNOWN. Row 3 needs a verdict that depends only on the request's bytes, or a CANCEL. */
 #include "client_outcome.h"
-
-static enum client_outcome_state unknown_if(bool is_in_doubt)
-{
-    return is_in_doubt ? CLIENT_UNKNOWN : CLIENT_NOT_DONE;
-}
 
 enum client_outcome_state dgraft_client_decide(const struct outcome_facts *facts)
 {
-    if (facts->class_ == CLASS_READ || !facts->sent) {
+    if (facts->class_ == CLASS_READ || facts->class_ == CLASS_SESSION || !facts->sent) {
         return CLIENT_NOT_DONE;
     }
 
     switch (facts->ending) {
     case ENDING_REJECTED:
     case ENDING_OUTDATED:
-        return CLIENT_NOT_DONE; /* every copy gets the same verdict (caller_protocol.h) */
-    case ENDING_REFUSED:
-        return unknown_if(facts->class_ != CLASS_OPERATION && facts->may_be_done);
+        return CLIENT_NOT_DONE;
     case ENDING_NO_SESSION_PROMPT:
-        return unknown_if(facts->may_be_done);
+        return facts->may_be_done ? CLIENT_UNKNOWN : CLIENT_NOT_DONE;
+    case ENDING_REFUSED: /* a late copy may find the reason gone */
     case ENDING_TIMEOUT:
-        return unknown_if(facts->class_ != CLASS_PUT || facts->may_be_done || facts->is_outstanding);
     case ENDING_DECLINED: /* a late copy may reach a member that was restarted with the callbacks */
     case ENDING_NO_SESSION:
     case ENDING_OTHER_CLUSTER: /* the backup from which it was restored may include the command */

@@ -26,7 +26,7 @@ enum client_ending {
     ENDING_TOO_MANY,          /* a leader has postponed it, but the client has no room for another waiter */
     ENDING_NO_ADDRESS,        /* the name of its server does not exist */
     ENDING_REFUSED,           /* a server has refused one attempt */
-    ENDING_REJECTED,          /* the leader has refused all attempts */
+    ENDING_REJECTED,          /* the leader has refused all attempts, or has cancelled the command */
     ENDING_OUTDATED,          /* the same, because the cluster has another version of the commands now */
     ENDING_DECLINED,          /* every server has said that it takes no such requests */
     ENDING_NO_SESSION,        /* its session has ended */
@@ -37,9 +37,8 @@ enum client_ending {
 
 enum request_class {
     CLASS_READ,
-    CLASS_OPERATION, /* it writes without a session; its owner looks at the cluster if a refusal leaves doubt */
+    CLASS_OPERATION, /* it writes without a session */
     CLASS_COMMAND,   /* it writes in a session, and so takes effect at most once */
-    CLASS_PUT,       /* a command that a leader turns away as BUSY until its disk has room */
     CLASS_SESSION    /* the client's own OPEN or CLOSE */
 };
 
@@ -60,9 +59,8 @@ struct client_outcome {
 struct outcome_facts {
     enum client_ending ending;
     enum request_class class_;
-    bool sent;           /* the request itself has left, here or in the call that this one retries */
-    bool may_be_done;    /* an earlier attempt has no answer, or one that does not say whether it took effect */
-    bool is_outstanding; /* the last attempt has no answer yet */
+    bool sent;        /* the request itself has left, here or in the call that this one retries */
+    bool may_be_done; /* an earlier attempt has no answer, or one that does not say whether it took effect */
 };
 
 /* Decides between NOT_DONE and UNKNOWN. */

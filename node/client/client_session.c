@@ -161,14 +161,14 @@ void dgraft_client_session_ended(struct client_engine *client, uint64_t session)
 
 void dgraft_client_session_failed(struct client_engine *client, const struct client_request *request)
 {
-    if (!client_is_command(request) || !request->sent || request->session != client->session) {
+    if (!client_is_command(request) || !request->outcome.may_have_effect || request->session != client->session) {
         return;
     }
 
-    if (client->frontend->after_unknown == AFTER_UNKNOWN_SKIP) { /* even after NOT_DONE, the network may hold a copy */
+    if (client->frontend->after_unknown == AFTER_UNKNOWN_SKIP) {
         client->sequence += CLIENT_SESSION_WINDOW;
         client->doubt_sequence = client->sequence;
-    } else if (request->outcome.may_have_effect) {
+    } else {
         dgraft_client_session_forget(client); /* it stays open for the retries */
     }
 }

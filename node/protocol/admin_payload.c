@@ -1,6 +1,7 @@
 /* Encodes and decodes the payloads of operators' requests (admin_payload.h). */
 #include "admin_payload.h"
 
+#include <stdio.h>
 #include <string.h>
 
 uint32_t dgraft_change_payload_encode(const struct change_payload *change, uint8_t *out)
@@ -77,6 +78,20 @@ struct upgrade_payload *dgraft_upgrade_payload_decode(const uint8_t *bytes, size
     }
     *out = (struct upgrade_payload){dgraft_get_u32(bytes), dgraft_get_u64(bytes + 8)};
     return out;
+}
+
+bool dgraft_upgrade_obstacle(dgraft_node_id id, uint32_t understands, uint32_t version, char text[DGRAFT_WHY_BYTES])
+{
+    if (understands == 0) {
+        (void)snprintf(text, DGRAFT_WHY_BYTES,
+                       "node %u is down: start it with a program that understands version %u, or remove it", id,
+                       version);
+    } else if (understands < version) {
+        (void)snprintf(text, DGRAFT_WHY_BYTES,
+                       "node %u understands only version %u: start it with a program that understands version %u", id,
+                       understands, version);
+    }
+    return understands < version;
 }
 
 uint32_t dgraft_snapshot_payload_encode(uint64_t disk_id, dgraft_index index, uint8_t *out)

@@ -33,7 +33,10 @@
  * English, meant for the operator and not for parsing.
  *
  * A node remembers its last 64 final answers to TRANSFER, CHANGE and UPGRADE. A copy of a request, with the same
- * `client` and `sequence`, gets the same result. Only the newest of these answers keeps its error message. */
+ * `client` and `sequence`, gets the same result. Only the newest of these answers keeps its error message.
+ *
+ * After a restart, a late copy of a refused request may find the reason gone, and take effect. If that cannot happen, a
+ * zero byte follows the error message. */
 #ifndef DGRAFT_ADMIN_H
 #define DGRAFT_ADMIN_H
 

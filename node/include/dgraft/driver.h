@@ -284,6 +284,7 @@ struct dgraft_change_answer {
     dgraft_node_id leader;      /* 0: unknown */
     const char *why;            /* for REFUSED and UNKNOWN: one sentence for people; valid during the call */
     bool outdated;              /* for REFUSED: the membership that the change was meant for is no longer current */
+    bool lasting;               /* for REFUSED: the change is impossible for as long as the members stay the same */
 };
 
 /* A change of the members, requested from the leader. Retained until `answered`, which is called once. It is refused

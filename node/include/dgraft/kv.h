@@ -51,10 +51,9 @@ struct dgraft_kv; /* a client of one cluster */
 
 /* How a call ended.
  *
- * NOT_DONE has one exception, which needs a network that duplicates datagrams. A member can reject a change for a
- * transient reason: the store or the disk is full, its state has diverged, compare-and-set needs `raftctl upgrade`, or
- * it cannot take a put in time. If a duplicate of the request arrives after that reason is gone, the change can still
- * take effect. That is possible only until the client's next change is DONE. */
+ * If a member refuses a change, for example because the store is full, the client has the leader cancel it, so that no
+ * late copy of the request can take effect. If that fails, as on a full disk, the call is UNKNOWN, and `why` has the
+ * reason for the refusal. */
 enum dgraft_kv_end {
     DGRAFT_KV_DONE = 0,
     DGRAFT_KV_NOT_DONE = 1,        /* and never will be: see `why`. It is safe to make the call again */

@@ -115,13 +115,11 @@ unsigned dgraft_replica_save_version(const struct dgraft_replica_writer *writer)
  *
  * DONE means that the requested change was in effect at some time during the call, and that this member's status has
  * shown it. NOT_DONE means that neither this call nor the earlier one that it retries will take effect from now on. A
- * replica remembers 16 calls that ended as UNKNOWN. There are four rare exceptions:
+ * replica remembers 16 calls that ended as UNKNOWN. There are three rare exceptions:
  *
  *   - A removed member that is asked to remove itself answers DONE, even if it has been added again without knowing it.
  *   - A repeated addition ends as GIVEN_UP if the leader has changed and the member is listed with another address.
- *   - If the target of a transfer answers and then stalls, it may become the leader after NOT_DONE.
- *   - A leader remembers its last 64 answers. If the network delays a copy of a refused request for longer, that copy
- *     can take effect. */
+ *   - If the target of a transfer answers and then stalls, it may become the leader after NOT_DONE. */
 
 /* Adds a member with a number from 1 to 64, which the others reach at `address`, "HOST:PORT". Start it before or after
  * this call, with a list that has its address and those of the others. It votes once it has caught up, unless

@@ -38,7 +38,7 @@ for node in 1 2 3; do begin $node; done
 for node in 1 2 3; do ready $node; done
 DGRAFT_SERVERS="$(at 1) $(at 2)"$'\n'"$(at 3)"
 change 1 put lock early --if-absent
-says err 'raftctl upgrade'
+says err 'refused: .*raftctl upgrade'
 until_says 'uses version 2' "$raftctl" upgrade
 
 "$kv_user" "$DGRAFT_SERVERS" cluster.key >counts 2>user.err &
@@ -58,7 +58,7 @@ wait "$user" || die 'kv_user has failed'
 read -r commands counter <counts
 change 0 get counter
 [ "$(cat out)" = "$counter" ] || die "the counter was raised $counter times"
-until_says "\"commands\": *$commands," "$raftctl" status --json # each was applied once
+until_says "\"commands\": *$((commands + 1))," "$raftctl" status --json # each once, and the CANCEL of "early"
 
 change 0 put lock first-owner --if-absent
 change 3 put lock thief --if-absent

@@ -2,6 +2,8 @@
 #include "kv_command.h"
 
 #include <dgraft/record.h>
+#include <inttypes.h>
+#include <stdio.h>
 
 bool kv_kind_lists(uint32_t kind)
 {
@@ -82,6 +84,15 @@ const char *kv_command_parse(uint16_t tag, const uint8_t *payload, size_t size, 
         return "a command with a tag that is neither PUT nor DELETE";
     }
     return kv_request_parse(tag, payload, size, out);
+}
+
+size_t kv_cancel_write(uint64_t session, uint64_t sequence, uint8_t out[KV_CANCEL_BYTES_MAX])
+{
+    const int key_bytes = snprintf((char *)out + KV_KEY_HEAD_BYTES, KV_CANCEL_BYTES_MAX - KV_KEY_HEAD_BYTES,
+                                   "%ccancel %" PRIu64 " %" PRIu64, 0, session, sequence);
+    dgraft_put_u32(out, (uint32_t)key_bytes);
+    dgraft_put_u32(out + 4, 0);
+    return KV_KEY_HEAD_BYTES + (size_t)key_bytes;
 }
 
 /* raftctl log calls this for every entry, so the functions above are inlined here. */

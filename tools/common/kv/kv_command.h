@@ -39,4 +39,11 @@ const char *kv_command_parse(uint16_t tag, const uint8_t *payload, size_t size, 
 /* The same for the complete payload of an entry in the log, with its head. */
 const char *kv_entry_parse(uint16_t tag, const uint8_t *payload, size_t size, struct kv_command *out);
 
+#define KV_CANCEL_BYTES_MAX (KV_KEY_HEAD_BYTES + 64u)
+
+/* Writes the payload of the DELETE that stands for a CANCEL, and returns its size. The key is a zero byte and "cancel
+ * SESSION SEQUENCE". The sequence has the session's random token, so no program has that key. A command of another kind
+ * would stop the members that do not know it. */
+size_t kv_cancel_write(uint64_t session, uint64_t sequence, uint8_t out[KV_CANCEL_BYTES_MAX]);
+
 #endif

@@ -105,8 +105,8 @@ Test(access, a_replica_answers_if_it_has_members_or_is_told_to)
         if (expected[i] == CLIENT_DONE) {
             expect_refused_snapshot();
         }
-        cr_assert_eq(ask(NULL, 0x64670003, ANSWER_NS), CLIENT_NOT_DONE, "a reserved kind opens no session");
-        cr_assert_eq(ask(NULL, 0x64670004, ANSWER_NS), CLIENT_NOT_DONE, "a reserved kind submits no command");
+        cr_assert_eq(ask(NULL, 0x64670003, ANSWER_NS), CLIENT_UNKNOWN, "a reserved kind opens no session");
+        cr_assert_eq(ask(NULL, 0x64670004, ANSWER_NS), CLIENT_UNKNOWN, "a reserved kind submits no command");
         dgraft_replica_close(replica);
     }
 }

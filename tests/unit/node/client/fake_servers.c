@@ -151,7 +151,8 @@ static void fake_request(struct fake *fake, const struct dgraft_address *to,
         other.kind = i % 3 == 2 ? (uint32_t)DGRAFT_ADMIN_STATUS : other.kind;
         fake_send_text(fake, to, &other, DGRAFT_CLIENT_REFUSED, "not yours");
     }
-    switch (fake->manner) {
+    const bool cancels = request->kind == KV_CANCEL && (fake->manner == REFUSES || fake->manner == IS_BUSY);
+    switch (cancels ? ANSWERS : fake->manner) {
     case ANSWERS:
         fake_answer(fake, to, request);
         break;

@@ -15,7 +15,7 @@ enum manner {
     IS_SILENT = 2,
     POINTS = 3,
     KNOWS_NOBODY = 4,
-    IS_BUSY = 5,
+    IS_BUSY = 5, /* this one and REFUSES accept a CANCEL */
     IS_UNSURE = 6,
     REFUSES = 7,
     FORGOT = 8,

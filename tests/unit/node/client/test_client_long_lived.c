@@ -344,17 +344,6 @@ Test(persistent, takes_a_new_socket_after_five_silent_seconds)
     }
 }
 
-Test(persistent, a_refused_delete_is_in_doubt_after_a_try_without_an_answer)
-{
-    open_client(ALL, 2 * SECOND, CLIENT_PERSISTENT);
-    SUCCEEDS(KV_PUT);
-    world.servers[1].is_stuck = true;
-    world.servers[2].is_refusing = true;
-    elect(2);
-    cr_assert_eq(call(KV_DELETE), DGRAFT_KV_UNKNOWN);
-    cr_assert_eq(call(KV_DELETE), DGRAFT_KV_NOT_DONE);
-}
-
 /* The given addresses 4 and 5 are forwarded to nodes 2 and 1. Another cluster is at the address that node 2 names. */
 static void forward_ports(void)
 {

@@ -23,8 +23,7 @@ Test(outcomes, a_read_is_never_unknown)
 Test(outcomes, a_request_that_was_never_sent_is_not_done)
 {
     for (enum client_ending ending = ENDING_NOT_BEGUN; ending <= ENDING_DROPPED; ending++) {
-        const struct outcome_facts facts = {
-            .ending = ending, .class_ = CLASS_COMMAND, .may_be_done = true, .is_outstanding = true};
+        const struct outcome_facts facts = {.ending = ending, .class_ = CLASS_COMMAND, .may_be_done = true};
         cr_expect_eq(dgraft_client_decide(&facts), CLIENT_NOT_DONE, "ending %d", (int)ending);
     }
 }
@@ -35,28 +34,15 @@ Test(outcomes, a_refusal_of_all_attempts_ends_any_doubt)
     expect_row(CLASS_COMMAND, ENDING_OUTDATED, CLIENT_NOT_DONE, CLIENT_NOT_DONE);
 }
 
-Test(outcomes, a_refused_operation_is_not_done)
+Test(outcomes, a_refusal_of_one_attempt_says_nothing_about_its_copies)
 {
-    expect_row(CLASS_OPERATION, ENDING_REFUSED, CLIENT_NOT_DONE, CLIENT_NOT_DONE);
-}
-
-Test(outcomes, a_refusal_of_one_attempt_says_nothing_about_an_unanswered_one)
-{
-    expect_row(CLASS_COMMAND, ENDING_REFUSED, CLIENT_NOT_DONE, CLIENT_UNKNOWN);
-    expect_row(CLASS_PUT, ENDING_REFUSED, CLIENT_NOT_DONE, CLIENT_UNKNOWN);
+    expect_row(CLASS_OPERATION, ENDING_REFUSED, CLIENT_UNKNOWN, CLIENT_UNKNOWN);
+    expect_row(CLASS_COMMAND, ENDING_REFUSED, CLIENT_UNKNOWN, CLIENT_UNKNOWN);
 }
 
 Test(outcomes, a_prompt_no_session_says_nothing_about_an_unanswered_attempt)
 {
     expect_row(CLASS_COMMAND, ENDING_NO_SESSION_PROMPT, CLIENT_NOT_DONE, CLIENT_UNKNOWN);
-}
-
-Test(outcomes, a_put_is_not_done_at_its_timeout_only_if_all_attempts_were_answered)
-{
-    const struct outcome_facts facts = {
-        .ending = ENDING_TIMEOUT, .class_ = CLASS_PUT, .sent = true, .is_outstanding = true};
-    expect_row(CLASS_PUT, ENDING_TIMEOUT, CLIENT_NOT_DONE, CLIENT_UNKNOWN);
-    cr_expect_eq(dgraft_client_decide(&facts), CLIENT_UNKNOWN);
 }
 
 Test(outcomes, any_other_ending_leaves_a_write_unknown)
@@ -67,7 +53,7 @@ Test(outcomes, any_other_ending_leaves_a_write_unknown)
     expect_row(CLASS_COMMAND, ENDING_TIMEOUT, CLIENT_UNKNOWN, CLIENT_UNKNOWN);
     expect_row(CLASS_OPERATION, ENDING_TIMEOUT, CLIENT_UNKNOWN, CLIENT_UNKNOWN);
     for (size_t i = 0; i < sizeof endings / sizeof endings[0]; i++) {
-        for (enum request_class class_ = CLASS_OPERATION; class_ <= CLASS_PUT; class_++) {
+        for (enum request_class class_ = CLASS_OPERATION; class_ <= CLASS_COMMAND; class_++) {
             expect_row(class_, endings[i], CLIENT_UNKNOWN, CLIENT_UNKNOWN);
         }
     }

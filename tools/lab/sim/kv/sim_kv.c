@@ -240,6 +240,19 @@ static void block_socket(struct sim_kv *world, uint32_t seat)
     sim_trace_line(&world->run->trace, world->stuck_slot, "kv: port %u is stuck", world->stuck_port);
 }
 
+/* The member that made the leader refuse comes back, and the leader forgets its answer. */
+static bool upgrade_without(struct sim_kv *world, struct sim_kv_node *member)
+{
+    sim_kv_node_kill(member);
+    if (!sim_kv_ask_upgrade(world)) {
+        return false;
+    }
+
+    sim_kv_node_start(member);
+    sim_kv_restart_leaders(world);
+    return true;
+}
+
 static bool operate(struct sim_kv *world)
 {
     const uint32_t seat = (uint32_t)sim_random_below(world->random, world->seats);
@@ -259,6 +272,8 @@ static bool operate(struct sim_kv *world)
         block_socket(world, seat);
     } else if (kind == 4 && leader != NULL) {
         return sim_kv_ask_transfer(world, leader, world->nodes[world->seated[seat]].id);
+    } else if (kind == 5 && leader != NULL && leader->slot != world->seated[seat]) {
+        return upgrade_without(world, &world->nodes[world->seated[seat]]);
     } else if (kind == 5) {
         return sim_kv_ask_upgrade(world);
     }

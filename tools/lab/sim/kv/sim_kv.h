@@ -25,7 +25,8 @@
 #define SIM_KV_STRANGER   7u              /* the slot of the only node of another cluster; that of a member is its id */
 #define SIM_KV_SEATS      3u              /* the most members at the beginning */
 #define SIM_KV_CLIENTS    2u
-#define SIM_KV_THREADS    3u /* of each client; each writes a key of its own */
+#define SIM_KV_THREADS    3u  /* of each client; each writes a key of its own */
+#define SIM_KV_COPIES     32u /* of the datagrams to each node, which the network keeps for its next start */
 #define SIM_KV_KEYS       (SIM_KV_CLIENTS * SIM_KV_THREADS)
 
 /* A call of kv.h. The value of a put begins with the call's number. */
@@ -36,12 +37,10 @@ struct sim_kv_call {
     struct client_request ask;
     uint8_t *payload;
     uint64_t begun_ns;
-    uint32_t begun_in;       /* the generation of the cluster then */
-    dgraft_index must;       /* a get: the newest put of its key that was applied when it began */
-    uint64_t doubled_before; /* the world's `doubled` when it began */
+    uint32_t begun_in; /* the generation of the cluster then */
+    dgraft_index must; /* a get: the newest put of its key that was applied when it began */
     bool ended;
     enum dgraft_kv_end end;
-    bool may_come_late;   /* NOT_DONE, with the exception that kv.h names */
     uint64_t ended_after; /* how many calls had begun when it ended */
     dgraft_index applied; /* a put: its entry; 0: none */
     uint32_t applied_in;
@@ -75,6 +74,7 @@ struct sim_kv_node {
     struct dgraft_driver *driver; /* NULL: down */
     uint64_t due_ns;
     bool performing;
+    struct sim_kv_datagram *copies[SIM_KV_COPIES]; /* of clients' datagrams; NULL: none */
 };
 
 /* How the clients reach the members. */
@@ -95,7 +95,7 @@ struct sim_kv_operator {
     dgraft_term newest_term;
     dgraft_node_set leaders; /* since the last transfer was requested */
     uint32_t version;
-    bool may_upgrade; /* an upgrade was requested, and not refused for good */
+    bool may_upgrade; /* an upgrade was requested, and has not ended as NOT_DONE */
 };
 
 struct sim_kv {
@@ -137,7 +137,6 @@ struct sim_kv {
     struct sim_kv_call **calls;
     uint64_t call_count;
     uint64_t call_capacity;
-    uint64_t doubled;                 /* datagrams of clients that the network has duplicated */
     dgraft_index newest[SIM_KV_KEYS]; /* the newest put of each key that was applied in this generation */
     uint64_t restored_ns;
 };
@@ -156,6 +155,8 @@ enum sim_kv_event {
 bool sim_kv_world_open(struct sim_kv *world);
 void sim_kv_world_close(struct sim_kv *world);
 void sim_kv_plan(struct sim_kv *world, uint64_t at_ns, enum sim_kv_event event, uint32_t subject);
+/* Delivers the copies that the network has kept for a node, which has just started and remembers none of them. */
+void sim_kv_release_copies(struct sim_kv_node *node);
 /* Runs the events of so long a time. Returns false after a finding, or at the limit of events. */
 bool sim_kv_wait(struct sim_kv *world, uint64_t duration_ns);
 /* Writes the address 10.NET.0.HOST. */
@@ -170,6 +171,8 @@ enum dgraft_status sim_kv_socket(struct sim_kv *world, char letter, uint32_t num
 void sim_kv_node_format(struct sim_kv_node *node, uint64_t number, enum sim_disk_use use);
 void sim_kv_node_start(struct sim_kv_node *node);
 void sim_kv_node_kill(struct sim_kv_node *node);
+/* Kills every node that leads, and starts it at once. */
+void sim_kv_restart_leaders(struct sim_kv *world);
 /* Kills a node, and throws its disk away. */
 void sim_kv_node_discard(struct sim_kv_node *node);
 void sim_kv_node_wake(struct sim_kv_node *node, uint64_t at_ns);

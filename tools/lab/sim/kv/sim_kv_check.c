@@ -2,8 +2,7 @@
  *
  *   I-KV-ONCE     a put takes effect at most once, even across a restore. If it is DONE, it has taken effect
  *   I-KV-ORDER    a put never takes effect after one that its client began when it had ended
- *   I-KV-NEVER    a put that is NOT_DONE never takes effect. One exception: a full store has refused it, and the
- *                 network has duplicated a datagram meanwhile. I-KV-ORDER still holds for that copy
+ *   I-KV-NEVER    a put that is NOT_DONE never takes effect
  *   I-KV-READ     a get returns the newest value that was applied when it began, or a later one
  *   I-KV-CLUSTER  another cluster applies no put and answers no get. A restored one does after ten seconds
  *   I-KV-END      every call ends once, within its timeout */
@@ -33,7 +32,7 @@ static bool is_overtaken(const struct sim_kv *world, const struct sim_kv_call *c
 
 static void check_never(struct sim_kv *world, const struct sim_kv_call *call)
 {
-    if (call->ended && call->end == DGRAFT_KV_NOT_DONE && call->applied != 0 && !call->may_come_late) {
+    if (call->ended && call->end == DGRAFT_KV_NOT_DONE && call->applied != 0) {
         FAIL(world, "I-KV-NEVER", call, "is NOT_DONE, and takes effect");
     }
 }
@@ -44,6 +43,10 @@ void sim_kv_check_applied(struct sim_kv_node *node, const struct dgraft_applied 
     const dgraft_index index = entry->position.index;
     struct kv_command command;
     const bool is_valid = kv_command_parse(entry->tag, entry->payload, entry->payload_bytes, &command) == NULL;
+    if (is_valid && entry->tag == KV_DELETE && command.key_bytes > 1) {
+        return; /* a CANCEL: the calls have keys of one byte */
+    }
+
     struct sim_kv_call *call = is_valid ? call_of_value(world, command.value, command.value_bytes) : NULL;
     if (call == NULL) {
         sim_check_fail(&world->run->check, "I-KV-ONCE: node %u applies a command that no client has sent", node->slot);
@@ -94,14 +97,10 @@ static void check_done(struct sim_kv *world, const struct sim_kv_call *call)
 void sim_kv_check_ended(struct sim_kv *world, struct sim_kv_call *call)
 {
     const struct client_request *ask = &call->ask;
-    const bool timed_out = dgraft_client_timed_out(ask);
-    const bool is_turned_away =
-        ask->outcome.state == CLIENT_NOT_DONE && (timed_out ? ask->sent : world->store_bytes_max != 0);
 
     call->ended = true;
     call->end = dgraft_client_kv_end(ask);
     call->ended_after = world->call_count;
-    call->may_come_late = is_turned_away && world->doubled != call->doubled_before;
     const uint64_t shown[2] = {call->number, (uint64_t)call->end};
     sim_trace_event(&world->run->trace, 0, SIM_EVENT_ANSWER, shown, sizeof shown);
     sim_trace_line(&world->run->trace, 0, "kv: call %llu of client %u, a %s, ends with %d: %s",

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #define VALUE_BYTES_MAX 3000u /* several datagrams */
+#define REST_NS         (3 * NS_PER_S)
 
 struct lookup {
     uint64_t ends_ns;
@@ -184,7 +185,6 @@ struct sim_kv_call *sim_kv_draw_call(struct sim_kv_client *client, uint32_t thre
     call->begun_ns = world->now_ns;
     call->begun_in = world->generation;
     call->must = world->newest[call->key];
-    call->doubled_before = world->doubled;
     dgraft_put_u64(value, call->number);
     const uint8_t key = (uint8_t)call->key;
     const size_t value_bytes = is_large ? dgraft_size_or_max(sim_random_between(world->random, 8, sizeof value)) : 8;
@@ -212,6 +212,16 @@ static bool begin_call(struct sim_kv_client *client, uint32_t thread)
     return true;
 }
 
+/* A copy of a refused put is a risk only until the client's next put is done, and with a key only after a restart. */
+static void rest_after_refusal(struct sim_kv_client *client)
+{
+    struct sim_kv *world = client->world;
+    for (uint32_t thread = 0; thread < SIM_KV_THREADS; thread++) {
+        client->next_ns[thread] = dgraft_min(world->now_ns + REST_NS, world->faulty_until_ns);
+    }
+    sim_kv_restart_leaders(world);
+}
+
 static void end_call(struct sim_kv_client *client, uint32_t thread)
 {
     struct sim_kv *world = client->world;
@@ -224,6 +234,11 @@ static void end_call(struct sim_kv_client *client, uint32_t thread)
     }
     client->calls[thread] = NULL;
     client->next_ns[thread] = world->now_ns + sim_random_between(world->random, 1, 2 * world->call_every_ns);
+
+    const bool is_refused = call->end == DGRAFT_KV_NOT_DONE && call->ask.kind == KV_PUT && call->ask.sent;
+    if (is_refused && has_faults(world) && sim_random_chance(world->random, SIM_PERCENT(30))) {
+        rest_after_refusal(client);
+    }
 }
 
 /* As in kv.h, the client works only while a call is under way. Returns when the next step is due. */

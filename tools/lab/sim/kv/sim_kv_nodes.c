@@ -186,6 +186,7 @@ void sim_kv_node_start(struct sim_kv_node *node)
     sim_trace_line(&world->run->trace, node->slot, "kv: starts at host %u", node->host);
     node->due_ns = UINT64_MAX;
     sim_kv_node_wake(node, world->now_ns);
+    sim_kv_release_copies(node);
 }
 
 static void close_transport(struct dgraft_transport **transport)
@@ -214,6 +215,21 @@ void sim_kv_node_kill(struct sim_kv_node *node)
     node->admin = NULL;
     node->service = NULL;
     node->store = NULL;
+}
+
+void sim_kv_restart_leaders(struct sim_kv *world)
+{
+    struct dgraft_driver_status status;
+    for (struct sim_kv_node *node = &world->nodes[1]; node < &world->nodes[SIM_KV_STRANGER]; node++) {
+        if (node->driver == NULL) {
+            continue;
+        }
+        dgraft_driver_status(node->driver, &status);
+        if (status.core.role == DGRAFT_ROLE_LEADER) {
+            sim_kv_node_kill(node);
+            sim_kv_node_start(node);
+        }
+    }
 }
 
 void sim_kv_node_discard(struct sim_kv_node *node)

@@ -1,8 +1,7 @@
 /* An operator outside the cluster, who sends the requests of raftctl through the first client (sim_kv.h).
  *
- * I-KV-OPERATE: a change or an upgrade that is DONE was in force, and a node that a transfer names has led. A refused
- * upgrade never takes effect, unless a copy of the request reaches another leadership: the network has doubled a
- * datagram, or a try is unanswered. */
+ * I-KV-OPERATE: a change or an upgrade that is DONE was in force, and a node that a transfer names has led. An upgrade
+ * that is NOT_DONE never takes effect. */
 #include "min_max.h"
 #include "sim_kv.h"
 
@@ -112,7 +111,6 @@ bool sim_kv_ask_upgrade(struct sim_kv *world)
 {
     struct sim_kv_operator *operating = &world->operating;
     const bool might_before = operating->may_upgrade;
-    const uint64_t doubled = world->doubled;
     const struct upgrade_payload upgrade = {KV_VERSION, world->number};
 
     operating->may_upgrade = true;
@@ -123,8 +121,7 @@ bool sim_kv_ask_upgrade(struct sim_kv *world)
         return sim_check_fail(&world->run->check, "I-KV-OPERATE: an upgrade is refused, and in force");
     }
 
-    operating->may_upgrade = might_before || operating->ask.outcome.state != CLIENT_NOT_DONE ||
-                             operating->ask.may_be_done || world->doubled != doubled;
+    operating->may_upgrade = might_before || operating->ask.outcome.state != CLIENT_NOT_DONE;
     return operating->ask.outcome.state != CLIENT_DONE || operating->version == KV_VERSION ||
            sim_check_fail(&world->run->check, "I-KV-OPERATE: an upgrade is done, and not in force");
 }

@@ -16,7 +16,7 @@
 #define STRAGGLE_MAX_NS (4 * NS_PER_S)
 
 /* A datagram on its way. */
-struct datagram {
+struct sim_kv_datagram {
     struct dgraft_address from;
     struct dgraft_address to;
     uint32_t generation;
@@ -92,16 +92,57 @@ static uint32_t member_slot(const struct dgraft_address *address)
     return colon != NULL ? (uint32_t)(colon[-1] - '0') : SIM_NODES_MAX;
 }
 
+static struct sim_kv_datagram *new_datagram(const struct sim_kv *world, const uint8_t *bytes, size_t size)
+{
+    struct sim_kv_datagram *datagram = malloc(sizeof *datagram + size);
+    if (datagram != NULL) {
+        *datagram = (struct sim_kv_datagram){world->from, world->to, world->generation, size};
+        memcpy(datagram->bytes, bytes, size);
+    }
+    return datagram;
+}
+
+/* The datagram is transferred; NULL is ignored. */
+static void plan_datagram(struct sim_kv *world, uint64_t delay_ns, uint32_t to, struct sim_kv_datagram *datagram)
+{
+    const struct sim_planned planned = {
+        .at_ns = world->now_ns + delay_ns, .kind = SIM_KV_ARRIVE, .node = to, .data = datagram};
+    if (datagram != NULL && !dgraft_sim_queue_push(&world->queue, &planned)) {
+        free(datagram);
+    }
+}
+
+/* A copy takes the place of a random earlier one, so that a few are old. */
+static void keep_copy(struct sim_kv_node *node, const uint8_t *bytes, size_t size)
+{
+    struct sim_kv *world = node->world;
+    if (world->now_ns < world->faulty_until_ns) {
+        struct sim_kv_datagram **place = &node->copies[sim_random_below(world->random, SIM_KV_COPIES)];
+        free(*place);
+        *place = new_datagram(world, bytes, size);
+    }
+}
+
+void sim_kv_release_copies(struct sim_kv_node *node)
+{
+    struct sim_kv *world = node->world;
+    for (uint32_t i = 0; i < SIM_KV_COPIES; i++) {
+        if (node->copies[i] != NULL) {
+            plan_datagram(world, sim_random_below(world->random, STRAGGLE_MAX_NS), node->slot, node->copies[i]);
+            node->copies[i] = NULL;
+        }
+    }
+}
+
 static void send_request(struct sim_kv *world, const uint8_t *bytes, size_t size)
 {
     const uint32_t slot = public_slot(world, &world->to);
     const bool is_stuck =
         socket_number(&world->from) == world->stuck_port && (world->stuck_slot == 0 || world->stuck_slot == slot);
-    const uint64_t twice = world->counts.of[SIM_COUNT_DATAGRAM_TWICE];
     if (slot != 0 && !is_stuck) {
         socket_name('n', slot, &world->to);
+        keep_copy(&world->nodes[slot], bytes, size);
         dgraft_sim_network_send(&world->network, world->now_ns, CLIENTS, slot, bytes, size);
-        world->doubled += world->counts.of[SIM_COUNT_DATAGRAM_TWICE] - twice;
     }
 }
 
@@ -135,22 +176,12 @@ static uint64_t extra_delay_ns(struct sim_kv *world, const struct sim_packet *pa
 static void plan_arrival(void *context, uint64_t delay_ns, struct sim_packet *packet)
 {
     struct sim_kv *world = context;
-    struct datagram *datagram = malloc(sizeof *datagram + packet->size);
-    const struct sim_planned planned = {.at_ns = world->now_ns + delay_ns + extra_delay_ns(world, packet),
-                                        .kind = SIM_KV_ARRIVE,
-                                        .node = packet->to,
-                                        .data = datagram};
-    if (datagram != NULL) {
-        *datagram = (struct datagram){world->from, world->to, world->generation, packet->size};
-        memcpy(datagram->bytes, packet->bytes, packet->size);
-    }
-    if (datagram != NULL && !dgraft_sim_queue_push(&world->queue, &planned)) {
-        free(datagram);
-    }
+    plan_datagram(world, delay_ns + extra_delay_ns(world, packet), packet->to,
+                  new_datagram(world, packet->bytes, packet->size));
     free(packet);
 }
 
-static void arrive(struct sim_kv *world, uint32_t slot, struct datagram *datagram)
+static void arrive(struct sim_kv *world, uint32_t slot, struct sim_kv_datagram *datagram)
 {
     /* Sealed bytes differ from run to run, so only the size is traced. */
     const uint64_t size = datagram->size;
@@ -291,6 +322,9 @@ void sim_kv_world_close(struct sim_kv *world)
     sim_kv_clients_close(world);
     for (uint32_t slot = 1; slot < SIM_NODES_MAX; slot++) {
         sim_kv_node_discard(&world->nodes[slot]);
+        for (uint32_t i = 0; i < SIM_KV_COPIES; i++) {
+            free(world->nodes[slot].copies[i]);
+        }
     }
     dgraft_memory_hub_close(world->hub);
     while (dgraft_sim_queue_pop(&world->queue, &planned)) {
