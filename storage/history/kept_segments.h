@@ -4,10 +4,10 @@
 #define DGRAFT_STORAGE_KEPT_SEGMENTS_H
 
 #include "history_span_scan.h"
+#include "kept_clock.h"
 
 struct kept_limits {
-    uint64_t wall_ns;
-    uint64_t log_time_ns;     /* later than wall_ns if that clock is behind */
+    struct kept_moment moment;
     uint64_t reserve_bytes;   /* must stay free for the log and its snapshots */
     struct log_breaks breaks; /* from dgraft_kept_breaks */
 };
@@ -25,6 +25,7 @@ struct kept_report {
 /* Part of the storage. It belongs to the thread that drops files. */
 struct kept_segments {
     uint64_t keep_ns;
+    struct kept_clock clock;
     bool listed; /* the next four fields are valid */
     uint64_t count;
     uint64_t oldest;

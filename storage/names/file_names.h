@@ -40,6 +40,7 @@
 #define DGRAFT_ASSUMED_FILE       "assumed.mark" /* reserved: only version 0.4.0 wrote it */
 #define DGRAFT_ASSUMED_DRAFT      "assumed.mark.new"
 #define DGRAFT_KEPT_FOLDER        "kept" /* segments that the log has dropped */
+#define DGRAFT_KEPT_CLOCK_FILE    DGRAFT_KEPT_FOLDER "/clock"
 #define DGRAFT_RESTORE_FOLDER     "partial"
 
 /* Space for a name with its terminating zero. */

@@ -380,14 +380,94 @@ Test(wrong_clock, of_0_erases_no_history_and_lets_the_node_rest)
     expect_history_at(TODAY_NS);
 }
 
-Test(wrong_clock, that_was_ahead_holds_history_until_that_date)
+Test(wrong_clock, that_jumps_ahead_erases_no_history)
+{
+    write_entries_at(TODAY_NS);
+    cluster.wall_offset_ns = TODAY_NS + 7 * DAY_NS;
+    rig_run(&cluster, 3000);
+    cr_assert_eq(history().first, 1);
+    expect_history_at(TODAY_NS);
+}
+
+/* The log time stays a day ahead, too. */
+Test(wrong_clock, that_was_ahead_holds_no_history)
 {
     write_entries_at(TODAY_NS + DAY_NS);
-    cluster.wall_offset_ns = TODAY_NS;
-    rig_run(&cluster, 12000);
+    write_entries_at(TODAY_NS);
+    expect_history_at(TODAY_NS);
+}
+
+/* Only the process ends, so unsynced writes stay. */
+static void restart_after(uint64_t stop_ms, uint64_t wall_offset_ns)
+{
+    rig_kill(&cluster, 1, keep_write, NULL);
+    rig_run(&cluster, stop_ms);
+    cluster.wall_offset_ns = wall_offset_ns;
+    MUST(rig_start(&cluster, 1, &why));
+    rig_run(&cluster, 50);
+}
+
+Test(wrong_clock, that_is_ahead_at_many_starts_erases_no_history_before_its_time)
+{
+    const dgraft_time_ns began_ns = cluster.now_ns;
+    write_entries_at(TODAY_NS);
+    rig_run(&cluster, 6000);
+    for (int i = 0; i < 10; i++) {
+        restart_after(0, TODAY_NS + 7 * DAY_NS);
+    }
+    while (history().first == 1) {
+        cr_assert_lt(cluster.now_ns - began_ns, 14000 * RIG_MS);
+        rig_run(&cluster, 50);
+    }
+    cr_assert_geq(cluster.now_ns - began_ns, 10000 * RIG_MS);
+}
+
+Test(wrong_clock, that_is_ahead_for_a_moment_after_each_start_erases_no_history)
+{
+    write_entries_at(TODAY_NS);
+    for (int i = 0; i < 7; i++) {
+        restart_after(0, TODAY_NS + DAY_NS);
+        cluster.wall_offset_ns = TODAY_NS;
+        rig_run(&cluster, 1050);
+    }
     cr_assert_eq(history().first, 1);
-    cluster.wall_offset_ns = TODAY_NS + DAY_NS;
-    rig_run(&cluster, 2000);
+}
+
+Test(wrong_clock, that_is_ahead_at_a_start_holds_no_history)
+{
+    write_entries_at(TODAY_NS);
+    restart_after(0, TODAY_NS + 7 * DAY_NS);
+    write_entries();
+    restart_after(0, TODAY_NS);
+    cr_assert_eq(history().first, 1);
+    rig_run(&cluster, 13000);
+    cr_assert_eq(history().kept_segments, 0);
+}
+
+TestSuite(kept_clock, .init = start_cluster, .fini = close_cluster);
+
+Test(kept_clock, expires_the_history_of_a_program_that_runs_only_briefly)
+{
+    write_entries_at(TODAY_NS);
+    for (int i = 1; i <= 12; i++) {
+        restart_after(950, TODAY_NS);
+        cr_assert(i > 8 || history().first == 1);
+    }
+    cr_assert_eq(history().kept_segments, 0);
+}
+
+/* The file as version 0.10.0 writes it: the clock began at 1 ns, and showed 2030-01-01 at a time of day of 0. */
+Test(kept_clock, continues_from_a_stored_file)
+{
+    static const uint8_t stored[32] = {0x01, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0xd5,
+                                       0x35, 0x33, 0xe8, 0x46, 0x1a, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00,
+                                       0x00, 0x00, 0x00, 0x18, 0x57, 0x9d, 0xfc, 0x19, 0xd1, 0x18};
+    write_entries_at(TODAY_NS);
+    rig_kill(&cluster, 1, keep_write, NULL);
+    memory_fs_put(cluster.nodes[1].disk, "node/" DGRAFT_KEPT_FOLDER, "node/" DGRAFT_KEPT_CLOCK_FILE, stored,
+                  sizeof stored);
+    MUST(rig_start(&cluster, 1, &why));
+    rig_run(&cluster, 100);
     cr_assert_eq(history().kept_segments, 0);
 }
 
