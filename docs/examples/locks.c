@@ -12,9 +12,6 @@
  * Send yours with each write to the resource that the lock guards, and let the resource reject a number below the
  * highest that it has seen. Then a holder that was paused beyond its lock's expiry does no harm.
  *
- * A restore can make the numbers fall, because the new cluster continues from the backup's last index. To prevent that,
- * restore with `--skip`: see docs/backup.md.
- *
  * `./locks 1 old` is the program as it was in version 1, for trying an upgrade. `./locks --check [DIRECTORY]` tests the
  * program without a cluster. In the environment, LOCKS_MEMBERS gives another list of members, and LOCKS_KEY_FILE
  * names a key file. */

@@ -1,4 +1,4 @@
-/* Passes the fingerprint of a loaded state from dgraft_stored_state_load to dgraft_restore.
+/* Passes the fingerprint and the end of a loaded state from dgraft_stored_state_load to dgraft_restore.
  *
  * Programs pass only the `origin` between the two. It determines the new cluster's number, so it cannot change, and it
  * is the same for two clusters that one script has set up with different data. The bytes that a machine saves are no
@@ -6,12 +6,12 @@
 #ifndef DGRAFT_NODE_LAST_LOAD_H
 #define DGRAFT_NODE_LAST_LOAD_H
 
-#include <stdbool.h>
-#include <stdint.h>
+#include <dgraft/stored_state.h>
 
 struct last_load {
     const void *context; /* of the machine that was filled; only compared */
     uint64_t origin;
+    struct dgraft_log_point end;
     uint64_t fingerprint; /* 0: unknown, or the load failed */
     uint64_t digest;      /* as it was saved; 0: none was, or the state has changed since */
     uint32_t version;     /* of that digest */

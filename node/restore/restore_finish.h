@@ -1,4 +1,5 @@
-/* Restoring for a caller that cannot apply commands, and copies them into the new log instead. */
+/* Restoring for a caller that cannot apply commands, and copies them into the new log instead. In the functions of
+ * this header, a `skip` of 0 skips nothing. */
 #ifndef DGRAFT_NODE_RESTORE_FINISH_H
 #define DGRAFT_NODE_RESTORE_FINISH_H
 
@@ -7,10 +8,7 @@
 
 #include <dgraft/restore.h>
 
-/* The warning of a restore that does not continue the log. The remedy follows it. */
-#define RESTORE_RENUMBERS_TEXT                                                                                         \
-    "the new cluster counts indexes and terms from the beginning, so a program that uses them gets lower numbers "     \
-    "than its state holds. To continue them, "
+#define RESTORE_SKIP_TEXT_BYTES 256u
 
 /* Why a suspect state is refused. The option that accepts it follows. */
 #define RESTORE_SUSPECT_TEXT "use another backup or another member's directory. To use this state anyway, "
@@ -41,7 +39,8 @@ static inline void dgraft_log_point_raise(struct dgraft_log_point *point, struct
 
 struct restore_log {
     struct dgraft_log_point after; /* the snapshot, or else entry 1 of term 1 */
-    /* Gets the machine's context and a closed directory. Appends the entries, up to `continues` if that is set. */
+    /* Gets the machine's context and a closed directory. Appends the entries, up to `continues` if that is set. If
+     * they end before the skipped indexes do, the first start skips those (driver_skip.c). */
     enum dgraft_status (*finish)(void *context, const char *directory, struct dgraft_why *why);
 };
 
@@ -60,7 +59,23 @@ bool dgraft_restore_is_before_beginning(struct dgraft_fs *fs, const struct dgraf
 /* Returns where the snapshot is if no entries follow it. */
 struct dgraft_log_point dgraft_restore_beginning(const struct dgraft_restore *what);
 
-/* As dgraft_restore, on this system. */
+/* Returns the term that the members begin with. */
+dgraft_term dgraft_restore_term(const struct dgraft_restore *what);
+
+/* Returns how many indexes the `skip` of a public struct stands for. */
+static inline uint64_t dgraft_restore_skip_count(uint64_t skip)
+{
+    if (skip == 0) {
+        return DGRAFT_RESTORE_SKIP_DEFAULT;
+    }
+    return skip == DGRAFT_RESTORE_SKIP_NONE ? 0 : skip;
+}
+
+/* Writes and returns what was skipped, and what the next restore needs. `option` comes directly before that number. */
+const char *dgraft_restore_describe_skip(const struct dgraft_restore *what, const char *option,
+                                         char text[RESTORE_SKIP_TEXT_BYTES]);
+
+/* As dgraft_restore, on this system. It takes `continues` as it is, and writes no text after OK. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_restore_on(const struct node_system *system,
                                                      const struct dgraft_restore *what, struct dgraft_why *why);
 

@@ -32,6 +32,7 @@ struct stored {
     struct dgraft_history_view view;
     struct dgraft_walk *span; /* entries before a gap, which are applied instead of the log's; NULL: none are */
     dgraft_index needed;      /* the kept segments are read from this entry on; 0: they are not */
+    dgraft_index inherited;   /* the last index that a restore gave to the directory; 0: none */
     dgraft_index proven;      /* the backup shows that the entries up to this one are committed */
     bool again;               /* `needed` has just been set */
     bool newer;

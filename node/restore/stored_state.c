@@ -27,6 +27,15 @@ static void on_snapshot(void *context, const char *path, const struct dgraft_sna
     (void)snprintf(stored->own.path, sizeof stored->own.path, "%s", path);
 }
 
+static void on_state_slot(void *context, const char *path, const struct dgraft_state_slot *slot)
+{
+    struct stored *stored = context;
+    (void)path;
+    if (slot->refusal == DGRAFT_ACCEPT) {
+        stored->inherited = dgraft_max(stored->inherited, slot->inherited);
+    }
+}
+
 static void on_finding(void *context, const char *path, uint64_t offset, enum dgraft_severity severity,
                        const char *text, const char *remedy)
 {
@@ -196,7 +205,8 @@ static enum dgraft_status check_end(const struct stored *stored, struct dgraft_w
 static enum dgraft_status open_files(struct stored *stored, struct dgraft_inspect_summary *summary,
                                      struct dgraft_walk **walk, struct dgraft_why *why)
 {
-    const struct dgraft_inspect_visitor visitor = {.context = stored, .snapshot = on_snapshot, .finding = on_finding};
+    const struct dgraft_inspect_visitor visitor = {
+        .context = stored, .state_slot = on_state_slot, .snapshot = on_snapshot, .finding = on_finding};
     struct dgraft_fs *fs =
         stored->needed != 0 ? dgraft_history_fs(&stored->view, stored->fs, stored->needed) : stored->fs;
     for (int tries = 1;; tries++) {
@@ -233,6 +243,7 @@ static void find_end(struct stored *stored, struct dgraft_walk *walk)
     dgraft_log_point_raise(&state->end, state->summary.last, point_at(walk, state->summary.last.index).log_time_ns);
     dgraft_log_point_raise(&state->end, state->summary.snapshot, stored->own.log_time_ns);
     dgraft_log_point_raise(&state->end, stored->backup.snapshot.position, stored->backup.log_time_ns);
+    dgraft_log_point_raise(&state->end, (struct dgraft_position){stored->inherited, 0}, 0); /* before the first start */
 }
 
 static enum dgraft_status load_state(struct stored *stored, struct dgraft_why *why)
@@ -348,6 +359,7 @@ enum dgraft_status dgraft_stored_state_observe(struct dgraft_fs *fs, const struc
     if (status == DGRAFT_OK && machine != NULL) {
         last_load = (struct last_load){.context = machine->context,
                                        .origin = dgraft_restore_origin(&state->summary, &state->applied),
+                                       .end = state->end,
                                        .fingerprint = dgraft_restore_fingerprint(fs, source->path, state),
                                        .digest = stored.changed ? 0 : state->saved_digest,
                                        .version = state->saved_version,

@@ -95,3 +95,43 @@ enum dgraft_status dgraft_whole_snapshot_draft(struct dgraft_storage *storage,
     }
     return status;
 }
+
+enum dgraft_status dgraft_write_at_once(struct dgraft_storage *storage, const struct dgraft_storage_write *write,
+                                        struct dgraft_why *why)
+{
+    const enum dgraft_status status = dgraft_storage_prepare(storage, write);
+    if (status != DGRAFT_OK) {
+        return dgraft_why_set(why, status, "the log cannot be begun: %s", dgraft_status_text(status));
+    }
+    dgraft_storage_perform(storage);
+    return dgraft_storage_complete(storage, why);
+}
+
+enum dgraft_status dgraft_whole_snapshot_begin_log(struct dgraft_storage *storage,
+                                                   const struct dgraft_state_machine *machine,
+                                                   const struct dgraft_members *members,
+                                                   const struct sessions *sessions, struct dgraft_position position,
+                                                   struct dgraft_why *why)
+{
+    struct dgraft_snapshot snapshot = {.position = position};
+    enum dgraft_status status = dgraft_whole_snapshot_draft(storage, machine, members, sessions, &snapshot, why);
+    if (status == DGRAFT_OK) {
+        status = dgraft_storage_snapshot_publish(storage, DGRAFT_SNAPSHOT_OWN, why);
+    }
+    if (status != DGRAFT_OK) {
+        return status;
+    }
+
+    dgraft_storage_snapshot_adopt(storage, DGRAFT_SNAPSHOT_OWN);
+    if (dgraft_sessions_version(sessions) > 1) {
+        (void)dgraft_storage_note_upgrade(storage); /* unless the log has an upgrade, the directory is not valid yet */
+    }
+
+    const struct dgraft_storage_write restart = {.log = true,
+                                                 .keep = position.index,
+                                                 .restart = position.term,
+                                                 .first = position.index + 1,
+                                                 .last = position,
+                                                 .commit = position.index};
+    return dgraft_write_at_once(storage, &restart, why);
+}

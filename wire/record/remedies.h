@@ -26,6 +26,7 @@ struct dgraft_words {
     const char *accept_suspect;
     const char *backup; /* the older backup with which a restore begins */
     const char *limit;  /* the point at which it ends */
+    const char *skip;   /* comes directly before a number */
     const char *timeout;
     const char *key;
     const char *directory;

@@ -2,6 +2,7 @@
 #include "compactor.h"
 
 #include "backup_file.h"
+#include "min_max.h"
 
 void dgraft_compactor_open(struct compactor *compactor, struct log *log, struct jobs *jobs)
 {
@@ -20,6 +21,9 @@ void dgraft_compactor_load(struct compactor *compactor, const struct dgraft_foun
 {
     compactor->history.is_stale =
         found->snapshot.position.index != 0 || compactor->base->options.storage.keep_log_ns != 0;
+
+    /* The indexes that a restore has skipped are no loss to warn of. */
+    compactor->history.gap_after = dgraft_max(compactor->history.gap_after, found->inherited);
 }
 
 void dgraft_compactor_close(struct compactor *compactor)

@@ -88,7 +88,7 @@ struct dgraft_replica_status {
     bool majority_lacks_room;
     bool lacks_room; /* this member lacks disk space for its log, its state, or a snapshot that it needs */
     /* The term in which `leader` leads; without a leader, this member's newest. A term has one leader at most, and a
-     * later leader has a higher one, except that a restored cluster may use terms again. */
+     * later leader has a higher one. */
     uint64_t term;
     bool diverged; /* this member knows that its own state is wrong, and gives no answer from it: see `difference` */
 };

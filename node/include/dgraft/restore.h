@@ -33,6 +33,10 @@
 extern "C" {
 #endif
 
+/* Values of `skip` in struct dgraft_restore. */
+#define DGRAFT_RESTORE_SKIP_DEFAULT UINT64_C(1000000000)
+#define DGRAFT_RESTORE_SKIP_NONE    UINT64_MAX /* indexes and terms may be given out twice */
+
 /* The arguments of dgraft_restore. */
 struct dgraft_restore {
     const char *directory; /* the directory to make: it must not exist, or be empty */
@@ -57,10 +61,11 @@ struct dgraft_restore {
      * commands were applied after that snapshot or its command version is not `version`. */
     uint64_t digest;
     /* The `end` of struct dgraft_stored_state: the new cluster continues indexes, terms and log time after it. All
-     * zero: the new cluster counts from the beginning, and dgraft_restore returns OK with a warning in `why`. */
+     * zero, with a `skip` other than DGRAFT_RESTORE_SKIP_NONE: that of this thread's last load, as for `fingerprint`.
+     * Otherwise the new cluster counts from entry 1. */
     struct dgraft_log_point continues;
-    /* The new log begins this many indexes after `continues`, in case the old cluster wrote entries that the files
-     * lack. Requires `continues`, and the resulting index may be at most 10^15. */
+    /* How many indexes stay unused after `continues`, because the old cluster may have given them out; 0:
+     * DGRAFT_RESTORE_SKIP_DEFAULT. The term rises by a thousandth of it. The resulting index may be at most 10^15. */
     uint64_t skip;
 };
 
@@ -92,7 +97,7 @@ uint64_t dgraft_restore_origin(const struct dgraft_inspect_summary *summary, con
  * at the end. A failure before that move removes them. If the move fails or the process is killed, the next call
  * removes them.
  *
- * Returns OK; CONFIG for invalid arguments or a directory that is not empty, even if a call that was killed had just
+ * Returns OK, with a sentence in `why` that names what was skipped, and the `skip` that another restore of the same files needs; CONFIG for invalid arguments or a directory that is not empty, even if a call that was killed had just
  * finished it; UNSUPPORTED if the machine cannot save its state or fails to, or if this thread's last load gave this
  * origin and a suspect state, without `accept_suspect`; or as dgraft_node_format. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_restore(const struct dgraft_restore *what, struct dgraft_why *why);

@@ -154,7 +154,7 @@ class Operating(Case):
             indexes = [replica.submit(bytes(2**20)) for _ in range(45)]
             replica.save()
             until('a kept segment', lambda: os.path.exists('old/kept/log-0000000000000002'))
-        alone(Indexes(), 'new').restore('old', last_index=int(indexes[1]), continue_log=True, skip=1000)
+        alone(Indexes(), 'new').restore('old', last_index=int(indexes[1]), skip=1000)
         with alone(Indexes(), 'new') as replica:
             self.assertEqual(replica.read(notes_of), indexes[:2])
             self.assertGreater(int(replica.submit(b'')), int(indexes[-1]) + 1000)

@@ -162,17 +162,22 @@ def test_restore(program: str) -> None:
             highest = max(cluster.acquire(1, f"{name}{n}") for n in range(20))
             assert {f"{name}{n}" for n in range(20)} <= set(cluster.ask(2, "list").split())
             expect(cluster.ask(1, "save"), "^ok$")
+            term = cluster.status(1)["term"]
             restore("--from", "old/1", "--to", f"@{second}", *(("--backup", "night") if name == "gate" else ()))
             expect(cluster.ask(2, f"renew {name} {fence} {HOUR_MS}"), "^ok$")
-            assert cluster.acquire(3, f"{name}0") > highest
+            assert cluster.acquire(3, f"{name}0") > highest + 10**9 and cluster.status(3)["term"] > term + 10**5
             expect(raftctl("restore", "none", "--node", "1", *again, "--from", "locks-1", "--to", str(highest), code=1),
-                   "dropped the entries at that point")
+                   "belongs to an earlier cluster")
         copy = "copy", "--node", "1", *again, "--from", "old/2", "--accept-loss"
-        expect(raftctl("restore", *copy, "--skip", "9", code=2), "dgraft_replica_restore")
         expect(raftctl("format", *copy), "warning: .* new indexes")
-        restore("--from", "night", "--skip", "1000000")
+        first, highest = cluster.acquire(1, "first"), cluster.acquire(1, "last")
+        restore("--from", "old/1", "--to", str(first), "--accept-loss", "--skip", "0")
+        assert highest < cluster.acquire(1, "last") < highest + 1000
+        expect(raftctl("restore", "none", "--node", "1", *again, "--from", "locks-1", "--to", str(highest), code=1),
+               "dropped the entries at that point")
+        restore("--from", "night", "--skip", "2000000000")
         expect(cluster.ask(1, "acquire door 1"), "^busy$")
-        assert cluster.acquire(1, "gate") > 1000000
+        assert cluster.acquire(1, "gate") > highest
         assert not any("differ" in cluster.log(member) for member in MEMBERS)
 
 

@@ -73,9 +73,10 @@ class Tool(Case):
                                               (["m1.dgraft", "--to", moment, "--backup", "backup"], "12")]):
             run(TOOL, "export", *source, f"plain{n}")
             self.assertEqual(values_in(f"plain{n}"), ["ok", *values])
-            run(TOOL, "restore", *source, f"new{n}")
+            self.assertIn("needs --skip 2000000000", run(TOOL, "restore", *source, f"new{n}"))
             self.assertEqual(self.worker().open(f"new{n}").sql("INSERT INTO t VALUES (9)", "SELECT x FROM t"),
                              [*map(int, values), 9])
+        self.assertNotIn("skipped", run(TOOL, "restore", "backup", "unskipped", "--skip", "0"))
 
     def test_going_back_names_the_point_in_both_times(self):
         member = self.alone()

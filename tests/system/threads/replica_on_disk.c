@@ -353,7 +353,7 @@ static void a_restored_state_is_committed(void)
     char path[80];
     struct program *program = make(1, "restored", NULL);
     (void)snprintf(path, sizeof path, "%s/shared1", room);
-    const struct dgraft_replica_source source = {.path = path, .continue_log = true};
+    const struct dgraft_replica_source source = {.path = path};
     CHECK(dgraft_replica_restore(&program->options, &source, why, sizeof why) && program->stored == 3015, "%s", why);
     CHECK(program->saved_version == 2 && count_at(restart(program)) == 3015, "another state");
     MUST(submit, program->replica, "", 0);
@@ -585,7 +585,7 @@ static void move_to_partial(const struct program *program, const char *name)
 /* `from_state` leaves the files of a first start that has not stored its bookmark yet. */
 static void a_first_snapshot_that_is_unfinished_or_damaged_erases_nothing(void)
 {
-    const struct dgraft_replica_source source = {.from_state = true};
+    const struct dgraft_replica_source source = {.from_state = true, .skip = DGRAFT_REPLICA_SKIP_NONE};
     struct program *program = make(1, "killed", NULL);
     program->stored = program->count = 1000;
     CHECK(dgraft_replica_restore(&program->options, &source, why, sizeof why), "%s", why);

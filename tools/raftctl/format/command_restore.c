@@ -3,6 +3,7 @@
 #include "format_options.h"
 
 #include <cli_parse.h>
+#include <dgraft/restore.h>
 #include <input_files.h>
 
 static const struct argp_option options[] = {
@@ -11,7 +12,9 @@ static const struct argp_option options[] = {
      "Go on although PATH may lack confirmed writes, because it is damaged or other members may have more", 0},
     {"accept-suspect", OPTION_ACCEPT_SUSPECT, NULL, 0, "Go on although the state in PATH or --backup may have diverged",
      0},
-    {"skip", OPTION_SKIP, "N", 0, "Begin N indexes higher, in case the old cluster went on after PATH ends", 0},
+    {"skip", OPTION_SKIP, "N", 0,
+     "Leave N indexes and N/1000 terms unused, which the old cluster may have given out after PATH ends (1000000000)",
+     0},
     {0},
 };
 
@@ -36,7 +39,7 @@ const struct argp command_restore_argp = {
 
 int command_restore(int argc, char **argv)
 {
-    struct format_arguments arguments = {.continues = true};
+    struct format_arguments arguments = {.continues = true, .skip = DGRAFT_RESTORE_SKIP_DEFAULT};
     cli_parse(&command_restore_argp, argc, argv, &arguments);
     return format_run(argv[0], &arguments);
 }

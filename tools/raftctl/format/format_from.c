@@ -181,7 +181,7 @@ static enum dgraft_status make(const struct format_from *what, struct kv *kv, ui
     kv_stats(kv, &stats);
     result->keys = stats.keys;
     result->bytes = stats.bytes;
-    return dgraft_restore(&restore, why);
+    return dgraft_restore_on(dgraft_system_posix(), &restore, why);
 }
 
 void format_from_print_point(const struct format_from *what, const struct dgraft_stored_state *state)
@@ -194,12 +194,15 @@ void format_from_print_point(const struct format_from *what, const struct dgraft
         point_print(stdout, input_fs(), &what->source, state, point_period_end_ns());
     }
     if (what->continues) {
+        const struct dgraft_restore made = {.continues = state->end, .skip = what->skip};
+        char text[RESTORE_SKIP_TEXT_BYTES];
         (void)printf("  new entries    from index %" PRIu64 " on\n", state->end.position.index + what->skip + 1);
+        (void)printf("  %s\n", dgraft_restore_describe_skip(&made, "--skip ", text));
     }
     (void)fflush(stdout);
     point_warn_of_restore(&what->source, state);
     if (what->continues && state->summary.running) {
-        (void)fputs("warning: the old node is still running. If its log grows, both clusters use the same indexes, and "
+        (void)fputs("warning: the old node is still running. If its log grows, "
                     "members that are restored later refuse this one; stop it first\n",
                     stderr);
     }

@@ -1,7 +1,7 @@
 /* Makes a new cluster from another program's files (format_opaque.h).
  *
  * The old snapshot's state becomes the new snapshot, and the commands after it become the first entries of the new log,
- * which the program applies when it starts. The old members and sessions are left behind. */
+ * which the program applies when it starts, before it skips indexes. The old members and sessions are left behind. */
 #include "format_opaque.h"
 
 #include "format_spool.h"
@@ -50,13 +50,18 @@ static enum dgraft_status fill_spool(const struct format_from *what, const struc
         return dgraft_why_set(why, DGRAFT_STATUS_IO, "cannot write a temporary copy beside %.300s: %s", what->directory,
                               strerror(spool->error != 0 ? spool->error : errno));
     }
-    if (what->skip != 0 && (!spool->has_state || spool->commands != 0)) {
-        return dgraft_why_set(
-            why, DGRAFT_STATUS_CONFIG,
-            "--skip needs a saved state with no commands after it, because only the program can apply them. Restore a "
-            "backup, or let the program call dgraft_replica_restore with `skip`");
-    }
     return point_check(&what->source, state, why);
+}
+
+/* No-ops take the place of the dropped entries, which suits a program that cannot save. If indexes are skipped, now or by
+ * an earlier restore, one no-op passes on the term and the time, and the first start does the rest. */
+static struct dgraft_log_point end_of_log(const struct format_from *what, const struct dgraft_stored_state *state)
+{
+    struct dgraft_log_point end = state->end;
+    if (what->skip != 0 || end.position.index - state->applied.index >= DGRAFT_RESTORE_SKIP_DEFAULT) {
+        end.position.index = state->applied.index + 1;
+    }
+    return end;
 }
 
 static enum dgraft_status make_directory(const struct format_from *what, struct dgraft_state_machine machine,
@@ -84,7 +89,8 @@ static enum dgraft_status make_directory(const struct format_from *what, struct 
         restore.version = state->version;
         log.after = dgraft_restore_beginning(&restore);
     } else {
-        restore.continues = spool->end = state->end;
+        restore.continues = state->end;
+        spool->end = end_of_log(what, state);
         restore.version = spool->observer.base_version;
         if (spool->has_state) {
             log.after = spool->observer.base;
@@ -114,9 +120,11 @@ static void print_copied(const struct format_from *what, const struct spool *spo
     (void)fflush(stdout);
     if (!what->continues) {
         (void)fprintf(stderr, "warning: %suse `raftctl restore`\n",
-                      spool->commands == 0 ? RESTORE_RENUMBERS_TEXT
-                                           : "these commands get new indexes and terms, so a program that uses them "
-                                             "may reach another state. To keep them, ");
+                      spool->commands == 0
+                          ? "the new cluster counts indexes and terms from the beginning, so a program that uses them "
+                            "gets lower numbers than its state holds. To continue them, "
+                          : "these commands get new indexes and terms, so a program that uses them "
+                            "may reach another state. To keep them, ");
     }
 }
 

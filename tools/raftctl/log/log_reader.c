@@ -48,7 +48,7 @@ static void report_jump(struct log_reader *reader, const struct dgraft_batch *ba
     if (!batch->mends && batch->first < reader->next && reader->following) {
         (void)report_range(reader, place, "replaced", (struct dgraft_inspect_stretch){batch->first, reader->next - 1},
                            "were replaced: a new leader truncated them");
-    } else if (batch->restart && batch->keep <= reader->summary->inherited && reader->next == 2) {
+    } else if (batch->restart && batch->keep <= reader->summary->inherited && reader->next != 0) {
         (void)report_range(reader, place, "restored", (struct dgraft_inspect_stretch){reader->next, batch->keep},
                            "belong to the cluster from which this one was restored");
     } else if (batch->keep >= reader->next && reader->next != 0) {

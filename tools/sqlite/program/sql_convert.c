@@ -8,6 +8,7 @@
 #include "sql_target.h"
 #include "sql_wal_check.h"
 
+#include <dgraft/restore.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -107,7 +108,6 @@ static struct dgraft_replica_source source_of(const struct conversion *job, char
     char directory[PATH_MAX];
     const char *member = access(sql_member_directory(job->from, directory), F_OK) == 0 ? directory : job->from;
     source.path = access(sql_directory_path(member, SQL_REPLICA_NAME, path), F_OK) == 0 ? path : job->from;
-    source.continue_log = true;
     return source;
 }
 
@@ -251,7 +251,8 @@ static bool import_plain(struct conversion *job)
     (void)unlink(bytes);
     done = done && load_plain(job, copy);
     (void)unlink(copy);
-    done = done && run_restore(job, &(struct dgraft_replica_source){.from_state = true}) && publish_member(job);
+    const struct dgraft_replica_source imported = {.from_state = true, .skip = DGRAFT_REPLICA_SKIP_NONE};
+    done = done && run_restore(job, &imported) && publish_member(job);
     if (done && original != NULL) {
         sql_log(SQLITE_NOTICE, job->from, "the original is kept beside it, with the suffix " SQL_ORIGINAL_SUFFIX);
     }
@@ -291,6 +292,16 @@ static bool use_stored(struct conversion *job, const struct sql_state *stored, u
     sql_view_close(&view);
     return error == EBADMSG ? SQL_FAIL(job->why, false, "its member has started meanwhile: stop it, and try again")
                             : check_io(job, error, "cannot copy the member's database file");
+}
+
+/* A restore from the state skips from entry 1, so it must skip the old log's indexes, too. */
+static struct dgraft_replica_source source_of_file(const struct dgraft_replica_source *source, dgraft_index log_end)
+{
+    struct dgraft_replica_source from_file = {.from_state = true, .skip = source->skip};
+    if (source->skip != DGRAFT_REPLICA_SKIP_NONE) {
+        from_file.skip = log_end + (source->skip != 0 ? source->skip : DGRAFT_RESTORE_SKIP_DEFAULT);
+    }
+    return from_file;
 }
 
 /* Restores from the source's log. If a loss is accepted, the member's database file may do better. Its counter is read
@@ -335,8 +346,8 @@ static bool restore_newest(struct conversion *job, const struct dgraft_replica_s
         if (!done) {
             sql_log(SQLITE_NOTICE, job->from, job->why->text);
         }
-        done = use_stored(job, &stored, logged) &&
-               (source->state_only || run_restore(job, &(struct dgraft_replica_source){.from_state = true}));
+        const struct dgraft_replica_source from_file = source_of_file(source, job->loaded.end.position.index);
+        done = use_stored(job, &stored, logged) && (source->state_only || run_restore(job, &from_file));
     }
 
     sql_state_clear(&stored);

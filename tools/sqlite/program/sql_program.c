@@ -20,6 +20,7 @@ enum option_key {
     OPTION_BACKUP,
     OPTION_LOSS,
     OPTION_SUSPECT,
+    OPTION_SKIP,
     OPTION_LOCAL,
     OPTION_LOST,
     OPTION_OWNER,
@@ -64,6 +65,11 @@ static const struct argp_option serve_options[] = {
      "Serve this member's /metrics, /health, /live and a page here, read-only; HOST defaults to 127.0.0.1", 0},
     {0}};
 
+static const struct argp_option restore_options[] = {
+    {"skip", OPTION_SKIP, "N", 0, "Leave N log indexes unused, which the old cluster may have given out (1000000000)",
+     0},
+    {0}};
+
 static const struct argp_option export_options[] = {
     {"local", OPTION_LOCAL, NULL, 0, "Take what this member has, without asking a majority", 0}, {0}};
 
@@ -72,7 +78,7 @@ static const struct command {
     int (*run)(const struct sql_arguments *arguments, struct sql_why *why);
     unsigned path_count;
     const char *paths;
-    const struct argp_option *options[2];
+    const struct argp_option *options[3];
     const char *summary;
     const char *help;
 } commands[] = {
@@ -108,7 +114,7 @@ static const struct command {
      sql_program_restore,
      2,
      "SOURCE DATABASE",
-     {source_options, setting_options},
+     {source_options, restore_options, setting_options},
      "set up a new cluster's member from a backup or an old member",
      "Makes DATABASE a member of a new cluster that begins with an old one's data. SOURCE is a file from `raftctl "
      "backup`, a replicated database, or a folder aside.N from its directory. Run it for every member, with the same "
@@ -160,6 +166,9 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         source->accept_loss = true;
     } else if (key == OPTION_SUSPECT) {
         source->accept_suspect = true;
+    } else if (key == OPTION_SKIP) {
+        const uint64_t count = cli_value_number(state, "--skip", value, 0, UINT64_C(1000000000000000));
+        source->skip = count != 0 ? count : DGRAFT_REPLICA_SKIP_NONE;
     } else if (key == OPTION_LOCAL) {
         arguments.local = true;
     } else if (key == OPTION_LOST) {
@@ -252,8 +261,9 @@ int main(int argc, char **argv)
     }
 
     const struct argp groups[] = {{.options = command->options[0], .parser = parse_option},
-                                  {.options = command->options[1], .parser = parse_option}};
-    const struct argp_child children[] = {{.argp = &groups[0]}, {.argp = &groups[1]}, {0}};
+                                  {.options = command->options[1], .parser = parse_option},
+                                  {.options = command->options[2], .parser = parse_option}};
+    const struct argp_child children[] = {{.argp = &groups[0]}, {.argp = &groups[1]}, {.argp = &groups[2]}, {0}};
     const struct argp argp = {
         .parser = parse_path, .args_doc = command->paths, .doc = command->help, .children = children};
     (void)snprintf(name, sizeof name, SQL_PROGRAM " %s", command->name);

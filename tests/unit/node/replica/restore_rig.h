@@ -15,6 +15,7 @@ enum { HANG_MS = 600000, ROWS = 300 };
 static char room[] = "/tmp/dgraft-replica-restore-XXXXXX";
 static char why[DGRAFT_REPLICA_WHY_BYTES];
 static char last_line[DGRAFT_REPLICA_WHY_BYTES];
+static char skip_line[DGRAFT_REPLICA_WHY_BYTES]; /* which ends each restore, and is not last_line */
 static char copy_path[DGRAFT_REPLICA_WHY_BYTES]; /* of a replaced state, as the log names it */
 static struct dgraft_replica_options options;
 static const uint8_t no_bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
@@ -22,7 +23,7 @@ static const uint8_t no_bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
 static inline void note_line(void *state, const char *line)
 {
     (void)state;
-    (void)snprintf(last_line, sizeof last_line, "%s", line);
+    (void)snprintf(strstr(line, "are skipped") != NULL ? skip_line : last_line, sizeof last_line, "%s", line);
     const char *name = strstr(line, "old/replaced-");
     if (name != NULL) {
         (void)snprintf(copy_path, sizeof copy_path, "%.*s", (int)strcspn(name, " "), name);
@@ -86,7 +87,7 @@ static inline bool try_restore(struct dgraft_replica_source source)
     return restored;
 }
 
-static const struct dgraft_replica_source from_old = {.path = "old", .continue_log = true};
+static const struct dgraft_replica_source from_old = {.path = "old"};
 
 static inline void expect_untouched(struct dgraft_replica_source source, const char *words)
 {

@@ -32,11 +32,38 @@ Test(replica_restore, says_that_a_point_belongs_to_an_earlier_cluster)
     db = (struct database){.batch = 0};
     options.directory = "newer";
 
-    struct dgraft_replica_source source = {.path = "new", .last_index = point, .continue_log = true};
+    struct dgraft_replica_source source = {.path = "new", .last_index = point};
     expect_untouched(source, "belongs to an earlier cluster");
     expect_untouched(source, "without `last_index` or `last_time_ns`");
     source.path = "old";
     expect_restored(source, 2);
+}
+
+Test(replica_restore, skips_indexes_and_terms_unless_it_is_told_not_to)
+{
+    make_old("rr");
+    const struct dgraft_position old = read_directory("old").end.position;
+    expect_restored(from_old, 2);
+    cr_assert(strstr(skip_line, "2000000000") != NULL, "%s", skip_line);
+    cr_assert_eq(read_directory("new").base, old.index + 1000000000);
+    cr_assert_gt(read_directory("new").end.position.term, old.term + 1000000);
+
+    db = (struct database){.batch = 0};
+    options.directory = "plain";
+    expect_restored((struct dgraft_replica_source){.path = "old", .skip = DGRAFT_REPLICA_SKIP_NONE}, 2);
+    cr_assert_eq(read_directory("plain").base, old.index);
+    cr_assert_eq(read_directory("plain").end.position.term, old.term + 1);
+}
+
+Test(replica_restore, lets_several_members_begin_only_above_their_bookmarks)
+{
+    make_old("rr");
+    expect_restored(from_old, 2);
+    options.directory = "newer";
+    options.members = TWO_MEMBERS;
+    expect_untouched((struct dgraft_replica_source){.from_state = true, .version = 1}, "`skip`");
+    cr_assert(try_restore((struct dgraft_replica_source){.from_state = true, .version = 1, .skip = 2000000000}), "%s",
+              why);
 }
 
 Test(replica_restore, checks_the_directory_before_it_touches_the_state)
@@ -47,8 +74,7 @@ Test(replica_restore, checks_the_directory_before_it_touches_the_state)
     options.directory = "missing/new";
     expect_untouched(from_old, "cannot be made");
     options.directory = "new";
-    expect_untouched((struct dgraft_replica_source){.path = "old", .continue_log = true, .skip = UINT64_MAX},
-                     "skipped");
+    expect_untouched((struct dgraft_replica_source){.path = "old", .skip = UINT64_MAX - 1}, "skipped");
     options.members = "2=127.0.0.1:2";
     expect_untouched(from_old, "not among the members");
     options.members = NULL;
@@ -194,8 +220,7 @@ Test(replica_restore, keeps_the_data_of_a_member_that_follows_the_advice)
     cr_assert_eq(rename("old", "aside"), 0);
     expect_untouched((struct dgraft_replica_source){.from_state = true}, "set the source's `version`");
     expect_untouched((struct dgraft_replica_source){.from_state = true, .version = 3}, "above the program's");
-    expect_restored((struct dgraft_replica_source){.from_state = true, .version = 2, .continue_log = true, .skip = 100},
-                    2);
+    expect_restored((struct dgraft_replica_source){.from_state = true, .version = 2, .skip = 100}, 2);
     cr_assert_eq(db.stored.tags, 3);
     cr_assert_eq(read_directory("old").version, 2);
     cr_assert_eq(read_directory("old").base, last.position.index + 100);
@@ -223,8 +248,7 @@ Test(replica_restore, removes_the_bookmark_only_after_a_success)
 static uint64_t cluster_from_state(const char *directory, unsigned version)
 {
     options.directory = directory;
-    cr_assert(try_restore((struct dgraft_replica_source){.from_state = true, .version = version, .continue_log = true}),
-              "%s", why);
+    cr_assert(try_restore((struct dgraft_replica_source){.from_state = true, .version = version}), "%s", why);
     return read_directory(directory).summary.identity.cluster;
 }
 
@@ -233,7 +257,6 @@ Test(replica_restore, gives_one_cluster_to_members_with_one_state_and_version)
     run_member("rr");
     options.members = TWO_MEMBERS;
     const uint64_t cluster = cluster_from_state("n1", 1);
-    cr_assert(strstr(last_line, "from the beginning") != NULL, "%s", last_line);
     options.id = 2; /* its state has no bookmark */
     cr_assert_eq(cluster_from_state("n2", 1), cluster);
     cr_assert_neq(cluster_from_state("upgraded", 2), cluster);

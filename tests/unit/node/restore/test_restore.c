@@ -78,7 +78,7 @@ static struct dgraft_inspect_summary read_back(const char *directory, struct sta
     cr_assert_eq(dgraft_stored_state_load(dgraft_fs_posix(), directory, &machine, &summary, &applied, &why), DGRAFT_OK,
                  "%s", why.text);
     cr_assert_eq(summary.notes + summary.damages, 0);
-    cr_assert_eq(applied.index, 1);
+    cr_assert_eq(applied.index, 1 + DGRAFT_RESTORE_SKIP_DEFAULT);
     cr_assert_eq(summary.first.index, 0, "nobody may be sent entries that lack the state");
     return summary;
 }

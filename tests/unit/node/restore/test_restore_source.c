@@ -134,6 +134,12 @@ static uint64_t restore(const char *path, const char *directory, uint64_t *origi
     cr_assert_eq(dgraft_restore(&what, &why), DGRAFT_OK, "%s", why.text);
     cr_assert_eq(dgraft_origin_read(dgraft_fs_posix(), directory, &fingerprint, &why), DGRAFT_OK);
     cr_assert_neq(fingerprint, 0);
+
+    struct dgraft_inspect_summary made;
+    cr_assert_eq(
+        dgraft_inspect(dgraft_fs_posix(), directory, &(struct dgraft_inspect_visitor){.context = NULL}, &made, &why),
+        DGRAFT_OK);
+    cr_assert_eq(made.snapshot.index, applied.index + DGRAFT_RESTORE_SKIP_DEFAULT, "it continues what was loaded");
     return fingerprint;
 }
 

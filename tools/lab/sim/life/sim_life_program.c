@@ -47,7 +47,13 @@ static void check_applied(struct sim_life_member *member, uint16_t number)
                       (unsigned long long)context.index, place, world->places[number]);
     } else if (member->state.data.earlier != world->plan.has_earlier_data) {
         sim_life_fail(member, "I-DATA", "lacks the data from before the first start");
+    } else if (context.index <= world->fence.index || context.term <= world->fence.term) {
+        sim_life_fail(member, "I-FENCE", "applies entry %llu of term %llu; the old cluster reached %llu and term %llu",
+                      (unsigned long long)context.index, (unsigned long long)context.term,
+                      (unsigned long long)world->fence.index, (unsigned long long)world->fence.term);
     }
+    world->highest.index = dgraft_max(context.index, world->highest.index);
+    world->highest.term = dgraft_max(context.term, world->highest.term);
 }
 
 static size_t apply(void *state, const void *command, size_t size, void *result)

@@ -5,7 +5,7 @@
 #include "min_max.h"
 #include "sim_life.h"
 
-#include <dgraft/inspect.h>
+#include <dgraft/restore.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -121,8 +121,10 @@ static bool choose_source(struct restoring *restoring, const struct sim_life_mem
     struct sim_life_world *world = restoring->world;
     restoring->expected = world->history;
     restoring->may_refuse = false;
-    restoring->source =
-        (struct dgraft_replica_source){.continue_log = sim_random_chance(world->random, SIM_PERCENT(70))};
+    restoring->source = (struct dgraft_replica_source){.skip = 0};
+    if (!sim_random_chance(world->random, SIM_PERCENT(70))) {
+        restoring->source.skip = DGRAFT_REPLICA_SKIP_NONE;
+    }
     if (kind < 3 && world->backup.size > 0) {
         restoring->kind = SIM_COUNT_LIFE_FROM_BACKUP;
         restoring->source.path = BACKUP_PATH;
@@ -133,6 +135,10 @@ static bool choose_source(struct restoring *restoring, const struct sim_life_mem
     if (kind == 3 && world->plan.is_stored && restoring->state.data.earlier == world->plan.has_earlier_data) {
         restoring->kind = SIM_COUNT_LIFE_FROM_STATE;
         restoring->source.from_state = true;
+        if (restoring->source.skip == 0 &&
+            world->highest.index > DGRAFT_RESTORE_SKIP_DEFAULT) { /* as its refusal says */
+            restoring->source.skip = world->highest.index + DGRAFT_RESTORE_SKIP_DEFAULT;
+        }
         restoring->expected.count = restoring->state.data.count;
         return true;
     }
@@ -320,6 +326,10 @@ bool sim_life_restore(struct sim_life_world *world, uint32_t size)
     if (is_restored) {
         sim_life_note(&world->members[1], restoring->kind);
         begin_history(world, &restoring->expected);
+        if (restoring->source.skip == DGRAFT_REPLICA_SKIP_NONE) {
+            world->highest = (struct dgraft_position){0, 0};
+        }
+        world->fence = world->highest;
         world->size = size;
     }
     dgraft_sim_disk_close(disk);

@@ -1,0 +1,161 @@
+/* The first start of a member that was restored with commands after its snapshot, and still has to skip indexes. */
+#include "driver_rig.h"
+
+#include <criterion/criterion.h>
+#include <errno.h>
+#include <string.h>
+
+enum { COMMANDS = 3, LAST = COMMANDS + 2, INHERITED = 1000000005, OLD_TERM = 7, NEW_TERM = 1000007 };
+
+#define END_TIME_NS (5000 * RIG_MS)
+#define MUST(call)  cr_assert_eq(call, DGRAFT_OK, "%s", why.text)
+
+static struct rig_cluster cluster;
+static struct dgraft_why why;
+static uint64_t index_sum; /* of the commands that were applied */
+
+static void close_cluster(void)
+{
+    rig_close(&cluster);
+}
+
+TestSuite(first_start, .fini = close_cluster);
+
+static void apply_and_sum(void *context, const struct dgraft_applied *entries, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        index_sum += entries[i].position.index;
+    }
+    rig_apply(context, entries, count);
+}
+
+/* Writes what `raftctl restore` does, with this tag in the final no-op. */
+static void restore_node(dgraft_node_id id, uint16_t tag)
+{
+    uint8_t bytes[LAST - 1][DGRAFT_RECORD_HEADER_BYTES + 8] = {{0}};
+    struct dgraft_entry entries[LAST - 1];
+    struct iovec records[LAST - 1];
+    for (unsigned i = 0; i < LAST - 1; i++) {
+        struct dgraft_record record = {.entry = {.index = i + 2, .term = OLD_TERM, .kind = DGRAFT_ENTRY_NOOP},
+                                       .tag = tag,
+                                       .log_time_ns = END_TIME_NS};
+        if (i < COMMANDS) {
+            record = (struct dgraft_record){
+                .entry = {.index = i + 2, .term = 2, .kind = DGRAFT_ENTRY_COMMAND, .payload_bytes = 8},
+                .log_time_ns = 1};
+            record.entry.checksum = dgraft_crc32c(0, bytes[i] + DGRAFT_RECORD_HEADER_BYTES, 8);
+        }
+        dgraft_record_encode_header(&record, bytes[i]);
+        entries[i] = record.entry;
+        records[i] = (struct iovec){bytes[i], dgraft_record_bytes(record.entry.payload_bytes)};
+    }
+
+    const struct dgraft_storage_write write = {.state = true,
+                                               .term = NEW_TERM,
+                                               .inherited = INHERITED,
+                                               .log = true,
+                                               .keep = 1,
+                                               .first = 2,
+                                               .count = LAST - 1,
+                                               .last = {LAST, OLD_TERM},
+                                               .records = records,
+                                               .record_pieces = LAST - 1,
+                                               .commit = LAST,
+                                               .membership = 1,
+                                               .entries = entries};
+    struct rig_node *node = &cluster.nodes[id];
+    struct dgraft_storage *storage;
+    MUST(dgraft_storage_open(memory_fs_seam(node->disk), "node", &node->options.storage, &storage, &why));
+    MUST(dgraft_storage_prepare(storage, &write));
+    dgraft_storage_perform(storage);
+    MUST(dgraft_storage_complete(storage, &why));
+    MUST(dgraft_storage_close(storage, &why));
+    node->options.machine.apply = apply_and_sum;
+}
+
+static void restore_cluster(uint32_t count, uint16_t tag)
+{
+    rig_open(&cluster, count, 0, 0, 700);
+    for (dgraft_node_id id = 1; id <= count; id++) {
+        restore_node(id, tag);
+    }
+}
+
+static void expect_skipped(dgraft_node_id id)
+{
+    const struct dgraft_driver_status status = rig_status(&cluster, id);
+    cr_assert(status.core.commit == INHERITED + 1 || status.core.commit == INHERITED + 2, "%llu",
+              (unsigned long long)status.core.commit);
+    cr_assert_gt(status.core.last.term, NEW_TERM);
+    cr_assert_geq(cluster.nodes[id].driver->applier.sessions.log_time_ns, END_TIME_NS);
+    cr_assert_eq(cluster.nodes[id].machine.count, COMMANDS);
+}
+
+Test(first_start, applies_the_commands_at_their_old_indexes_and_continues_after_the_skipped_ones)
+{
+    restore_cluster(3, DGRAFT_RECORD_TAG_DROPPED);
+    rig_start_all(&cluster);
+    rig_run(&cluster, 2000);
+    cr_assert_eq(index_sum, 3 * (2 + 3 + 4));
+    for (dgraft_node_id id = 1; id <= 3; id++) {
+        expect_skipped(id);
+    }
+}
+
+static bool keep_some(void *context, size_t which)
+{
+    return (which + *(const uint64_t *)context) % 3 != 0;
+}
+
+/* Lets each call of the disk in turn meet a fault, until one start has needed fewer calls. */
+static void interrupt_each_call(int error)
+{
+    bool was_struck = true;
+    for (uint64_t call = 1; was_struck; call++) {
+        restore_cluster(1, DGRAFT_RECORD_TAG_DROPPED);
+        struct rig_node *node = &cluster.nodes[1];
+        const uint64_t struck = memory_fs_calls(node->disk) + call;
+        if (error != 0) {
+            memory_fs_fail_at(node->disk, struck, error, true);
+        } else {
+            memory_fs_power_off_at(node->disk, struck);
+        }
+        (void)rig_start(&cluster, 1, &why);
+        was_struck = memory_fs_calls(node->disk) >= struck;
+
+        rig_kill(&cluster, 1, keep_some, &call);
+        MUST(rig_start(&cluster, 1, &why));
+        rig_run(&cluster, 1000);
+        expect_skipped(1);
+        if (was_struck) {
+            rig_close(&cluster);
+        }
+    }
+}
+
+Test(first_start, can_be_repeated_after_a_power_failure)
+{
+    interrupt_each_call(0);
+}
+
+Test(first_start, can_be_repeated_after_the_disk_was_full)
+{
+    interrupt_each_call(ENOSPC);
+}
+
+Test(first_start, is_refused_if_the_program_cannot_save)
+{
+    restore_cluster(1, DGRAFT_RECORD_TAG_DROPPED);
+    cluster.nodes[1].options.machine.snapshot = NULL;
+    cluster.nodes[1].options.machine.restore = NULL;
+    cr_assert_eq(rig_start(&cluster, 1, &why), DGRAFT_STATUS_UNSUPPORTED);
+    cr_assert(strstr(why.text, "skip 0") != NULL && index_sum == 0, "%s", why.text);
+}
+
+/* The log may have entries that are not committed. */
+Test(first_start, skips_nothing_after_a_leader_has_continued_the_log)
+{
+    restore_cluster(1, 0);
+    rig_start_all(&cluster);
+    cr_assert_eq(rig_status(&cluster, 1).core.last.index, LAST);
+}
