@@ -53,12 +53,15 @@ static enum dgraft_status fill_spool(const struct format_from *what, const struc
     return point_check(&what->source, state, why);
 }
 
-/* No-ops take the place of the dropped entries, which suits a program that cannot save. If indexes are skipped, now or by
- * an earlier restore, one no-op passes on the term and the time, and the first start does the rest. */
+/* Returns where the copied log ends. No-ops take the place of the entries that are dropped, and the first start skips from
+ * the last one. A program that has saved skips by a snapshot, so it needs just one, for the term and the time. */
 static struct dgraft_log_point end_of_log(const struct format_from *what, const struct dgraft_stored_state *state)
 {
     struct dgraft_log_point end = state->end;
-    if (what->skip != 0 || end.position.index - state->applied.index >= DGRAFT_RESTORE_SKIP_DEFAULT) {
+    const bool has_saved = state->summary.snapshot.index != 0;
+    const bool spans_a_skip = end.position.index - state->applied.index >= DGRAFT_RESTORE_SKIP_DEFAULT;
+    const bool drops_nothing = end.position.index == state->applied.index;
+    if (spans_a_skip || (what->skip != 0 && (has_saved || drops_nothing))) {
         end.position.index = state->applied.index + 1;
     }
     return end;
@@ -113,6 +116,9 @@ static void print_copied(const struct format_from *what, const struct spool *spo
                  spool->state_bytes, spool->commands,
                  point_text(state->applied.index, point_given(&what->source) ? state->log_time_ns : 0, text));
     format_from_print_point(what, state);
+    if (what->skip != 0 && !spool->has_state && state->summary.snapshot.index == 0) {
+        (void)puts("  a program without `save` skips only a thousandth of these indexes");
+    }
     if (doubts != NULL) {
         (void)printf("  %s\n", cli_escape_text(doubts, escaped, sizeof escaped));
     }

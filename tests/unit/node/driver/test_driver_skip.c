@@ -5,7 +5,7 @@
 #include <errno.h>
 #include <string.h>
 
-enum { COMMANDS = 3, LAST = COMMANDS + 2, INHERITED = 1000000005, OLD_TERM = 7, NEW_TERM = 1000007 };
+enum { COMMANDS = 3, LAST = COMMANDS + 2, INHERITED = 200000005, OLD_TERM = 7, NEW_TERM = 1000007 };
 
 #define END_TIME_NS (5000 * RIG_MS)
 #define MUST(call)  cr_assert_eq(call, DGRAFT_OK, "%s", why.text)
@@ -143,13 +143,34 @@ Test(first_start, can_be_repeated_after_the_disk_was_full)
     interrupt_each_call(ENOSPC);
 }
 
-Test(first_start, is_refused_if_the_program_cannot_save)
+static void restore_without_save(uint32_t count)
 {
-    restore_cluster(1, DGRAFT_RECORD_TAG_DROPPED);
-    cluster.nodes[1].options.machine.snapshot = NULL;
-    cluster.nodes[1].options.machine.restore = NULL;
-    cr_assert_eq(rig_start(&cluster, 1, &why), DGRAFT_STATUS_UNSUPPORTED);
-    cr_assert(strstr(why.text, "skip 0") != NULL && index_sum == 0, "%s", why.text);
+    restore_cluster(count, DGRAFT_RECORD_TAG_DROPPED);
+    for (dgraft_node_id id = 1; id <= count; id++) {
+        cluster.nodes[id].options.machine.snapshot = NULL;
+        cluster.nodes[id].options.machine.restore = NULL;
+    }
+}
+
+Test(first_start, without_save_ends_the_no_ops_of_all_members_at_one_index_though_one_is_interrupted)
+{
+    restore_without_save(2);
+    const uint64_t before = memory_fs_calls(cluster.nodes[1].disk);
+    MUST(rig_start(&cluster, 1, &why));
+    const uint64_t half = (memory_fs_calls(cluster.nodes[1].disk) - before) / 2;
+
+    memory_fs_power_off_at(cluster.nodes[2].disk, memory_fs_calls(cluster.nodes[2].disk) + half);
+    cr_assert_neq(rig_start(&cluster, 2, &why), DGRAFT_OK);
+    rig_kill(&cluster, 2, keep_some, &(uint64_t){0});
+    MUST(rig_start(&cluster, 2, &why));
+    rig_run(&cluster, 2000);
+    for (dgraft_node_id id = 1; id <= 2; id++) {
+        const struct dgraft_driver_status status = rig_status(&cluster, id);
+        cr_assert_eq(cluster.nodes[id].driver->peers.admission.inherited, LAST + (INHERITED - LAST) / 1000);
+        cr_assert_gt(status.core.commit, LAST + (INHERITED - LAST) / 1000);
+        cr_assert_gt(status.core.last.term, NEW_TERM);
+        cr_assert_eq(cluster.nodes[id].machine.count, COMMANDS);
+    }
 }
 
 /* The log may have entries that are not committed. */
