@@ -39,8 +39,8 @@ struct transfer_payload *dgraft_transfer_payload_decode(const uint8_t *bytes, si
 uint32_t dgraft_upgrade_payload_encode(const struct upgrade_payload *upgrade, uint8_t *out);
 struct upgrade_payload *dgraft_upgrade_payload_decode(const uint8_t *bytes, size_t size, struct upgrade_payload *out);
 
-/* Writes the text of an upgrade's refusal, for the leader and for raftctl. `understands` is 0 for a member that is down.
- * Returns false, and writes nothing, if the member has the version. */
+/* Writes the text of an upgrade's refusal, for the leader and for raftctl. `understands` is 0 for a member that is
+ * down. Returns false, and writes nothing, if the member has the version. */
 bool dgraft_upgrade_obstacle(dgraft_node_id id, uint32_t understands, uint32_t version, char text[DGRAFT_WHY_BYTES]);
 
 uint32_t dgraft_snapshot_payload_encode(uint64_t disk_id, dgraft_index index, uint8_t *out);

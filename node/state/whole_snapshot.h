@@ -11,8 +11,8 @@ dgraft_whole_snapshot_draft(struct dgraft_storage *storage, const struct dgraft_
                             const struct dgraft_members *members, const struct sessions *sessions,
                             struct dgraft_snapshot *snapshot, struct dgraft_why *why);
 
-/* Stores such a snapshot, and begins the log after it, as if a leader had sent it: no node may receive the earlier entries
- * without the state. Returns as dgraft_whole_snapshot_draft. */
+/* Stores such a snapshot, and begins the log after it, as if a leader had sent it: no node may receive the earlier
+ * entries without the state. Returns as dgraft_whole_snapshot_draft. */
 DGRAFT_MUST_USE enum dgraft_status
 dgraft_whole_snapshot_begin_log(struct dgraft_storage *storage, const struct dgraft_state_machine *machine,
                                 const struct dgraft_members *members, const struct sessions *sessions,

@@ -4,8 +4,8 @@
  * from a jump of the time of day. So a stop counts for at most an eighth of the keeping time, and the segments from
  * before it stay that much longer. Without counting stops, a program that runs only briefly would keep them for ever.
  *
- * The file kept/clock carries the clock to the next start. It is not synced: if it is old, segments seem younger, and if
- * it is lost, they begin to age again. */
+ * The file kept/clock carries the clock to the next start. It is not synced: if it is old, segments seem younger, and
+ * if it is lost, they begin to age again. */
 #ifndef DGRAFT_STORAGE_KEPT_CLOCK_H
 #define DGRAFT_STORAGE_KEPT_CLOCK_H
 

@@ -1,9 +1,9 @@
 /* The members' clocks, and the time of day that a majority of them has reached. Pure functions.
  *
- * Members tell each other their time of day. A reading then runs on with this node's monotonic clock. The majority's time
- * is found like the commit index: it is the latest time that the clocks of a majority of the voters have reached. So a
- * minority can neither push it ahead nor, while the others are heard, hold it back. If too few are heard to outvote a
- * clock, the earlier one counts, because the log's time can catch up later, but never go back. */
+ * Members tell each other their time of day. A reading then runs on with this node's monotonic clock. The majority's
+ * time is found like the commit index: it is the latest time that the clocks of a majority of the voters have reached.
+ * So a minority can neither push it ahead nor, while the others are heard, hold it back. If too few are heard to
+ * outvote a clock, the earlier one counts, because the log's time can catch up later, but never go back. */
 #ifndef DGRAFT_NODE_CLOCKS_H
 #define DGRAFT_NODE_CLOCKS_H
 

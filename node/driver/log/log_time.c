@@ -1,6 +1,6 @@
-/* Keeps the log's time. That is the time of day of a majority (clocks.h), but it neither falls nor stands still, because
- * sessions and programs expire things by it. While it is ahead of the clocks, it goes on a little slower than real time,
- * so that they catch up. */
+/* Keeps the log's time. That is the time of day of a majority (clocks.h), but it neither falls nor stands still,
+ * because sessions and programs expire things by it. While it is ahead of the clocks, it goes on a little slower than
+ * real time, so that they catch up. */
 #include "log.h"
 #include "min_max.h"
 
@@ -13,8 +13,8 @@ static struct clock_reading own_clock(const struct log *log)
     return (struct clock_reading){.wall_ns = log->base->wall_ns, .at_ns = log->base->now_ns};
 }
 
-/* A time that has arrived counts from now, and not from the beginning of the turn, because this thread may have been held
- * up since:
+/* A time that has arrived counts from now, and not from the beginning of the turn, because this thread may have been
+ * held up since:
  *   1. A turn begins at 0, is held up for 10 s, and then receives an entry, or reads the time of day, of 10 s.
  *   2. Counted from 0, the log's time would be 20 s in the next turn, and sessions would expire 10 s too early. */
 static dgraft_time_ns arrival_ns(const struct log *log)

@@ -41,8 +41,8 @@ struct dgraft_applied {
     uint16_t tag;           /* the proposal's `tag` */
     const uint8_t *payload; /* contiguous view, valid during the call */
     uint32_t payload_bytes;
-    /* The time of day when the command was proposed, by the clocks of a majority; the same on every node. Log time never
-     * falls: while it is ahead of those clocks, it advances at 63/64 of their speed. */
+    /* The time of day when the command was proposed, by the clocks of a majority; the same on every node. Log time
+     * never falls: while it is ahead of those clocks, it advances at 63/64 of their speed. */
     uint64_t log_time_ns;
     dgraft_index session; /* 0: the command belongs to no session */
     uint64_t sequence;    /* the command's number in the session */

@@ -140,8 +140,8 @@ struct dgraft_replica_context {
     /* These are the same on all members, so the state may depend on them. */
     uint64_t index; /* the command's place in the log: it grows, with gaps */
     uint64_t term;  /* grows with each new leader */
-    /* The time of day when the leader accepted the command, since 1970, by the clocks of a majority. It never decreases:
-     * if those are set back, it advances at 63/64 of real time until they have caught up. */
+    /* The time of day when the leader accepted the command, since 1970, by the clocks of a majority. It never
+     * decreases: if those are set back, it advances at 63/64 of real time until they have caught up. */
     uint64_t time_ns;
 
     /* Whether a call on this member waits for the command, and that call's `argument`. `apply` can store a result of

@@ -53,8 +53,8 @@ static enum dgraft_status fill_spool(const struct format_from *what, const struc
     return point_check(&what->source, state, why);
 }
 
-/* Returns where the copied log ends. No-ops take the place of the entries that are dropped, and the first start skips from
- * the last one. A program that has saved skips by a snapshot, so it needs just one, for the term and the time. */
+/* Returns where the copied log ends. No-ops take the place of the entries that are dropped, and the first start skips
+ * from the last one. A program that has saved skips by a snapshot, so it needs just one, for the term and the time. */
 static struct dgraft_log_point end_of_log(const struct format_from *what, const struct dgraft_stored_state *state)
 {
     struct dgraft_log_point end = state->end;
