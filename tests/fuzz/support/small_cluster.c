@@ -1,6 +1,7 @@
 /* Runs two nodes in memory (small_cluster.h). */
 #include "small_cluster.h"
 
+#include "driver_private.h"
 #include "hostile_message.h"
 #include "input_reader.h"
 
@@ -71,6 +72,7 @@ void small_cluster_start(struct small_cluster *cluster)
     struct dgraft_why why;
     for (struct small_node *node = cluster->nodes; node < cluster->nodes + SMALL_NODES; node++) {
         require(dgraft_driver_open(&node->options, cluster->now_ns, &node->driver, &why) == DGRAFT_OK);
+        dgraft_driver_skip_first_meeting(node->driver); /* the third voter never runs */
     }
 }
 

@@ -12,6 +12,9 @@ says err 'item 2'
 echo 'leaders = 3, 4' >raftd.conf
 start 1 --leaders 3,4
 start 2 --leaders 3,4
+start 3 --config raftd.conf
+healthy
+stop 3
 until_says 'stands in' "$raftctl" status
 says out 'preferred leaders: 3, 4'
 start 3 --config raftd.conf

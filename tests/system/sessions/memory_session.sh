@@ -15,8 +15,8 @@ done
 format_three demo
 start 1
 start 2
-until_says 'leads' "$raftctl" status
 start 3 --scrub 100000
+until_says 'node [12] leads' sh -c "'$raftctl' transfer 1; '$raftctl' status"
 expect 0 "$raftctl" load data
 until_says 'value 9\.' grep -rahom 1 'value 9\.' n3
 expect 0 "$raftctl" put key value

@@ -423,6 +423,18 @@ Test(status_verdict, advises_no_restore_while_a_majority_has_its_directories)
     reset();
 }
 
+Test(status_verdict, names_the_initial_member_that_a_new_cluster_waits_for)
+{
+#define WAITS(id) "{\"node\":" #id ",\"role\":\"FOLLOWER\",\"term\":1,\"last\":1,\"awaited\":[3]," MEMBERS "}"
+    row("h:1", WAITS(1));
+    row("h:2", WAITS(2));
+    row("h:3", NULL);
+    cr_assert(!judge(verdict, sizeof verdict) && strstr(verdict, "start node 3") != NULL &&
+                  strstr(verdict, "all its initial members") != NULL,
+              "%s", verdict);
+    reset();
+}
+
 Test(status_verdict, a_node_that_forgot_is_recovering)
 {
     row("h:1", RECOVERS(1, 5, 2));
