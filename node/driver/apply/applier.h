@@ -132,6 +132,7 @@ struct applier {
     apply_hook *hook;         /* NULL: none */
     void *hook_context;
     uint32_t batch_max;              /* how many commands the state machine gets at once, depending on its speed */
+    bool read_no_command;            /* the last read from the segments gave the state machine nothing to do */
     bool in_sessions;                /* the batch has a command of a session */
     bool keeps_slot;                 /* see dgraft_applier_keep_slot */
     bool in_snapshot_call;           /* `snapshot` or `restore` runs, and another thread runs brief turns */

@@ -651,7 +651,7 @@ static bool apply_from_storage(struct applier *applier, struct apply_pass *pass,
 {
     struct log_read read;
     dgraft_index first = applier->applied + 1;
-    dgraft_index max = applier->batch_max;
+    dgraft_index max = applier->read_no_command ? APPLY_BATCH_MAX : applier->batch_max;
     if (dgraft_applier_has_applied(applier, first)) { /* no matter how slow the machine is */
         const dgraft_index left = applier->bookmark.position.index - applier->applied;
         max = dgraft_min(left, APPLY_BATCH_MAX);
@@ -675,7 +675,8 @@ static bool apply_from_storage(struct applier *applier, struct apply_pass *pass,
     pass->commands = 0;
     size_t offset = 0;
     dgraft_index index = first;
-    for (; index < first + read.count; index++) {
+    bool is_taken = read.count > 0;
+    for (; index < first + read.count && pass->commands < applier->batch_max; index++) {
         const uint8_t *bytes = applier->scratch.bytes + offset;
         struct dgraft_record record;
         const enum dgraft_refusal refusal = dgraft_record_decode_header(bytes, read.bytes - offset, &record);
@@ -683,13 +684,15 @@ static bool apply_from_storage(struct applier *applier, struct apply_pass *pass,
         (void)refusal;
         offset += dgraft_record_bytes(record.entry.payload_bytes);
         const struct to_apply entry = view_of(&record.entry, bytes, dgraft_log_cache_at(&applier->log->cache, index));
-        if (!take_entry(applier, pass, &entry)) {
+        is_taken = take_entry(applier, pass, &entry);
+        if (!is_taken) {
             break;
         }
     }
 
+    applier->read_no_command = pass->commands == 0;
     apply_batch(applier, pass->commands, index - 1);
-    return read.count > 0 && index == first + read.count;
+    return is_taken;
 }
 
 /* Returns whether entries wait, and the state machine may get them now. */

@@ -173,6 +173,16 @@ Test(first_start, without_save_ends_the_no_ops_of_all_members_at_one_index_thoug
     }
 }
 
+Test(first_start, without_save_reads_many_no_ops_at_a_time)
+{
+    restore_without_save(1);
+    MUST(rig_start(&cluster, 1, &why));
+    const uint64_t before = memory_fs_calls(cluster.nodes[1].disk);
+    rig_run(&cluster, 2000);
+    cr_assert_gt(rig_status(&cluster, 1).core.applied, INHERITED / 1000);
+    cr_assert_lt(memory_fs_calls(cluster.nodes[1].disk) - before, INHERITED / 1000 / 50);
+}
+
 /* The log may have entries that are not committed. */
 Test(first_start, skips_nothing_after_a_leader_has_continued_the_log)
 {
