@@ -78,7 +78,8 @@ Test(cancel, leaves_a_put_unknown_with_its_reason_unless_it_is_answered_ok)
     for (size_t i = 0; i < sizeof results / sizeof results[0]; i++) {
         leader.to_cancels = results[i];
         cr_assert_eq(call(KV_PUT), DGRAFT_KV_UNKNOWN, "result %d", (int)results[i]);
-        cr_assert(strncmp(last.outcome.why, "full (", 6) == 0, "%s", last.outcome.why);
+        cr_assert(strncmp(last.outcome.why, "full", 4) == 0, "%s", last.outcome.why);
+        cr_assert_eq(strstr(last.outcome.why, "cannot be cancelled") != NULL, results[i] == DGRAFT_CLIENT_REFUSED);
         cr_assert_not_null(strstr(last.outcome.why, "may still take effect"));
     }
 }
