@@ -97,7 +97,7 @@ uint64_t dgraft_restore_origin(const struct dgraft_inspect_summary *summary, con
  * at the end. A failure before that move removes them. If the move fails or the process is killed, the next call
  * removes them.
  *
- * Returns OK, with a sentence in `why` that names what was skipped, and the `skip` that another restore of the same
+ * Returns OK, with a sentence in `why` that names what was skipped, and the `skip` that a later restore from old
  * files needs; CONFIG for invalid arguments or a directory that is not empty, even if a call that was killed had just
  * finished it; UNSUPPORTED if the machine cannot save its state or fails to, or if this thread's last load gave this
  * origin and a suspect state, without `accept_suspect`; or as dgraft_node_format. */

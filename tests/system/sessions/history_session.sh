@@ -82,7 +82,7 @@ expect 0 "$raftctl" verify n1 n2 n3 n4
 unhurried backup - | gzip -1 | "$raftctl" restore piped --from - --skip 1000000 --node 1 --cluster piped \
     --members "1=$(at 5)" >out 2>err || die 'a backup is not restored from a pipe'
 says out 'from index 10010[0-9]\{5\} on'
-says out 'same source needs --skip 1001000000$'
+says out "needs --skip $(($(sed -n 's/.*continues after index \([0-9]*\).*/\1/p' out) + 1000000000))\$"
 
 # Another restore of the same files cannot add a disk of this one.
 stop 4 && stop 1 && stop 2 && stop 3

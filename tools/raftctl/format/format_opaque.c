@@ -8,6 +8,7 @@
 #include "min_max.h"
 #include "point_options.h"
 #include "point_report.h"
+#include "whole_snapshot.h"
 
 #include <cli_escape.h>
 #include <errno.h>
@@ -106,6 +107,16 @@ static enum dgraft_status make_directory(const struct format_from *what, struct 
     return dgraft_restore_and_finish(dgraft_system_posix(), &restore, &log, why);
 }
 
+/* Files without a snapshot do not show whether their program can save. */
+static void print_skip_without_save(const struct format_from *what, const struct dgraft_stored_state *state,
+                                    dgraft_index log_end)
+{
+    const dgraft_index end = log_end + skip_noop_count(log_end, state->end.position.index + what->skip);
+    (void)printf("  if the program has no `save`, it continues after index %" PRIu64
+                 " instead, and such a restore needs --skip %" PRIu64 "\n",
+                 end, end * SKIP_INDEXES_PER_NOOP + DGRAFT_RESTORE_SKIP_DEFAULT);
+}
+
 static void print_copied(const struct format_from *what, const struct spool *spool,
                          const struct dgraft_stored_state *state, const char *doubts)
 {
@@ -117,7 +128,7 @@ static void print_copied(const struct format_from *what, const struct spool *spo
                  point_text(state->applied.index, point_given(&what->source) ? state->log_time_ns : 0, text));
     format_from_print_point(what, state);
     if (what->skip != 0 && !spool->has_state && state->summary.snapshot.index == 0) {
-        (void)puts("  a program without `save` skips only a thousandth of these indexes");
+        print_skip_without_save(what, state, spool->end.position.index);
     }
     if (doubts != NULL) {
         (void)printf("  %s\n", cli_escape_text(doubts, escaped, sizeof escaped));

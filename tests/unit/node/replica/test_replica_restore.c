@@ -44,7 +44,7 @@ Test(replica_restore, skips_indexes_and_terms_unless_it_is_told_not_to)
     make_old("rr");
     const struct dgraft_position old = read_directory("old").end.position;
     expect_restored(from_old, 2);
-    cr_assert(strstr(skip_line, "2000000000") != NULL, "%s", skip_line);
+    cr_assert(strstr(skip_line, "of 20000000") != NULL, "%s", skip_line);
     cr_assert_eq(read_directory("new").base, old.index + 1000000000);
     cr_assert_gt(read_directory("new").end.position.term, old.term + 1000000);
 
