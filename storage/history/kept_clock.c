@@ -4,6 +4,7 @@
 #include "file_names.h"
 #include "min_max.h"
 #include "storage_private.h"
+#include "time_units.h"
 
 #include <errno.h>
 
@@ -11,9 +12,6 @@ enum { READING_BYTES = 24, FILE_BYTES = READING_BYTES + 8 };
 
 /* Parts of the keeping time: the most that a stop counts for, and the time between two writes of the file. */
 enum { STOP_PARTS = 8, SAVE_PARTS = 64 };
-
-/* 2025-01-01. A time of day before this has not been set: it counts from 1970, or from the date of the firmware. */
-#define WALL_IS_SET_FROM_NS (UINT64_C(1735689600) * 1000000000)
 
 static bool read_file(struct dgraft_disk *disk, struct kept_reading *reading)
 {

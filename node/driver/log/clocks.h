@@ -31,8 +31,8 @@ struct clocks {
     dgraft_node_set heard;  /* the members that have a reading */
     bool has_majority;      /* a majority of the voters has a reading */
     struct clock_reading majority;
-    dgraft_time_ns differs_since_ns; /* since when this node's clock is far from the majority's; 0: it is not */
-    bool own_differs;                /* later readings have confirmed that */
+    dgraft_time_ns differs_since_ns; /* since when this node's clock is far from most others; 0: it is not */
+    int64_t own_error_ns; /* how far it is ahead of them, once later readings have confirmed that; negative: behind */
     struct member_clock of[DGRAFT_NODE_ID_MAX + 1]; /* by id */
 };
 
@@ -42,8 +42,5 @@ void dgraft_clocks_note_own(struct clocks *clocks, struct clock_reading own, dgr
 void dgraft_clocks_note_peer(struct clocks *clocks, dgraft_node_id id, struct clock_reading reading);
 /* Returns the time of day that this node should use: its own, unless that disagrees with the majority's. */
 uint64_t dgraft_clocks_time_ns(const struct clocks *clocks, struct clock_reading own);
-/* Returns by how much this node's clock is ahead of the majority's, or behind it if that is negative; 0: they are not
- * known to differ by more than some seconds. */
-int64_t dgraft_clocks_own_error_ns(const struct clocks *clocks);
 
 #endif

@@ -38,19 +38,19 @@ void dgraft_log_watch_clock(struct log *log)
 void dgraft_log_take_clock(struct log *log, dgraft_node_id from, uint64_t wall_ns)
 {
     dgraft_clocks_note_peer(&log->clocks, from, (struct clock_reading){.wall_ns = wall_ns, .at_ns = arrival_ns(log)});
-    if (log->clocks.own_differs == log->clock_was_reported) {
+    const int64_t error_s = log->clocks.own_error_ns / (int64_t)NS_PER_S;
+    if ((error_s != 0) == log->clock_was_reported) {
         return;
     }
 
-    const int64_t error_s = dgraft_clocks_own_error_ns(&log->clocks) / (int64_t)NS_PER_S;
     const dgraft_node_id self = log->base->identity.node;
-    log->clock_was_reported = log->clocks.own_differs;
-    if (log->clocks.own_differs) {
+    log->clock_was_reported = error_s != 0;
+    if (error_s != 0) {
         dgraft_base_log(log->base, DGRAFT_LOG_WARNING,
-                        "the clock of node %u is %lld s %s the other members': check their time service", self,
+                        "the clock of node %u is %lld s %s the other clocks: check the members' time service", self,
                         llabs(error_s), error_s > 0 ? "ahead of" : "behind");
     } else {
-        dgraft_base_log(log->base, DGRAFT_LOG_INFO, "the clock of node %u agrees with the other members' again", self);
+        dgraft_base_log(log->base, DGRAFT_LOG_INFO, "the clock of node %u agrees with the other clocks again", self);
     }
 }
 

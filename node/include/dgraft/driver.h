@@ -748,7 +748,7 @@ struct dgraft_driver_status {
     bool own_files_fill;
     /* On a leader: followers that have twice had to begin again with a newer snapshot, and are still behind. */
     dgraft_node_set too_slow;
-    /* By how much this node's time of day is ahead of the majority's; negative if it is behind. 0: it is not known to
+    /* By how much this node's time of day is ahead of most voters'; negative if it is behind. 0: it is not known to
      * differ by five seconds or more. */
     int64_t clock_error_ns;
     /* The initial members that must still answer before this node may become the cluster's first leader. */

@@ -80,8 +80,8 @@ struct dgraft_replica_status {
     bool states_differ;  /* `digest` differs between members, or from the saved one: the program has a bug */
     bool results_differ; /* `apply` has returned different bytes on members: a bug, such as unset padding */
     char difference[DGRAFT_REPLICA_WHY_BYTES]; /* which members and entries differ, and what to do */
-    uint64_t time_ahead_ns; /* how far the log's time is ahead of this member's clock, because a leader's clock was */
-    bool stands_in;         /* the leader is not in `leaders`, and hands over when it can */
+    uint64_t time_ahead_ns;                    /* how far the log's time is ahead of this member's clock */
+    bool stands_in;                            /* the leader is not in `leaders`, and hands over when it can */
     /* Too few voters have disk space. A member with `commit` counts as full when its disk is nearly full, and any other
      * member when its snapshots fail and its log is nearly full. With `commit`, the logs still have space for a few
      * MiB, so submit only essential commands. */

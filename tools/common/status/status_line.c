@@ -27,8 +27,10 @@ void line_add_duration(struct line *line, uint64_t duration_ms)
         line_add(line, "%" PRIu64 " s", seconds);
     } else if (seconds < 7200) {
         line_add(line, "%" PRIu64 " min", seconds / 60);
-    } else {
+    } else if (seconds < UINT64_C(100) * 3600) {
         line_add(line, "%" PRIu64 " h", seconds / 3600);
+    } else {
+        line_add(line, "%" PRIu64 " days", seconds / 86400);
     }
 }
 

@@ -97,6 +97,6 @@ void describe_clock_differs(struct line *line, const struct status_judgement *ju
     (void)judged;
     line_add(line, "; the clock of node %" PRIu64 " is ", cause->node);
     line_add_duration(line, cause->ahead_ms + cause->behind_ms);
-    line_add(line, " %s the other members'", cause->ahead_ms != 0 ? "ahead of" : "behind");
-    line_add(line_begin_advice(line), ": check their time service");
+    line_add(line, " %s the other clocks", cause->ahead_ms != 0 ? "ahead of" : "behind");
+    line_add(line_begin_advice(line), ": check the members' time service");
 }

@@ -80,7 +80,7 @@ class Context:
 
     index: int  # the command's place in the log: it grows, with gaps
     term: int  # grows with each new leader
-    time_ns: int  # the leader's time of day when it took the command, since 1970; it never falls
+    time_ns: int  # the cluster's time of day when the leader took the command, since 1970; it never falls
     version: int  # of the cluster's commands
 
 

@@ -153,18 +153,45 @@ Test(clocks, are_reported_only_if_newer_readings_confirm_the_difference)
 {
     hear(2, -HOUR); /* both were queued during a pause */
     hear(3, -HOUR);
-    cr_assert_eq(dgraft_clocks_own_error_ns(&clocks), 0);
+    cr_assert_eq(clocks.own_error_ns, 0);
     for (int second = 0; second < 3; second++) {
         turn(1000);
         hear(2, 0);
         hear(3, 0);
-        cr_assert_eq(dgraft_clocks_own_error_ns(&clocks), 0);
+        cr_assert_eq(clocks.own_error_ns, 0);
     }
 
     set_own(-HOUR);
     turn(2000);
     hear(2, 0);
-    cr_assert_eq(dgraft_clocks_own_error_ns(&clocks), -HOUR);
+    cr_assert_eq(clocks.own_error_ns, -HOUR);
     set_own(0);
-    cr_assert_eq(dgraft_clocks_own_error_ns(&clocks), 0);
+    cr_assert_eq(clocks.own_error_ns, 0);
+}
+
+Test(clocks, that_were_never_set_hold_nothing_back_in_a_bare_majority)
+{
+    voters = 31;
+    hear(2, -RIGHT);
+    hear(3, 0);
+    cr_assert_eq(error_ns(), 0);
+    hear(3, YEAR);
+    cr_assert_eq(error_ns(), 0);
+}
+
+Test(clocks, are_judged_by_those_that_are_heard)
+{
+    voters = 31;
+    for (int second = 0; second < 3; second++) {
+        turn(1000);
+        hear(2, -HOUR);
+        hear(3, 0);
+    }
+    cr_assert(error_ns() == -HOUR && clocks.own_error_ns == 0);
+
+    set_own(-HOUR);
+    hear(2, 0);
+    turn(2000);
+    hear(3, 0);
+    cr_assert_eq(clocks.own_error_ns, -HOUR);
 }
