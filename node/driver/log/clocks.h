@@ -30,6 +30,7 @@ struct clocks {
     dgraft_node_set voters; /* those that `majority` was computed for */
     dgraft_node_set heard;  /* the members that have a reading */
     bool has_majority;      /* a majority of the voters has a reading */
+    bool log_time_is_set;   /* by the owner: the cluster has known the real time, so a clock at 1970 is wrong */
     struct clock_reading majority;
     dgraft_time_ns differs_since_ns; /* since when this node's clock is far from most others; 0: it is not */
     int64_t own_error_ns; /* how far it is ahead of them, once later readings have confirmed that; negative: behind */

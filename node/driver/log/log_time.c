@@ -32,6 +32,7 @@ void dgraft_log_see_time(struct log *log, uint64_t log_time_ns)
 
 void dgraft_log_watch_clock(struct log *log)
 {
+    log->clocks.log_time_is_set = log->log_time_ns >= WALL_IS_SET_FROM_NS;
     dgraft_clocks_note_own(&log->clocks, own_clock(log), dgraft_core_membership(log->base->core)->voters);
 }
 

@@ -174,7 +174,19 @@ Test(clocks, that_were_never_set_hold_nothing_back_in_a_bare_majority)
     voters = 31;
     hear(2, -RIGHT);
     hear(3, 0);
+    cr_assert_eq(error_ns(), -RIGHT, "this cluster may never have known the time");
+
+    clocks.log_time_is_set = true;
+    hear(3, 0);
     cr_assert_eq(error_ns(), 0);
+    hear(3, YEAR);
+    cr_assert_eq(error_ns(), 0);
+}
+
+Test(clocks, that_were_never_set_confirm_no_other)
+{
+    clocks.log_time_is_set = true;
+    hear(2, -RIGHT);
     hear(3, YEAR);
     cr_assert_eq(error_ns(), 0);
 }
