@@ -44,7 +44,8 @@ static bool run_short(struct sim_run *run)
     return true;
 }
 
-/* Returns whether a leader has committed all of its log, and keeps the remaining space for a snapshot that has failed. */
+/* Returns whether a leader has committed all of its log, and keeps the remaining space for a snapshot that has failed,
+ * or because the voters that it needs say that their logs end. */
 static bool keeps_room_for_snapshot(struct sim_run *run)
 {
     const struct sim_node *leader = sim_only_leader(run);
@@ -54,7 +55,8 @@ static bool keeps_room_for_snapshot(struct sim_run *run)
 
     struct dgraft_driver_status status;
     dgraft_driver_status(leader->driver, &status);
-    return status.snapshot_failed && status.snapshot_wait_ns != 0 && status.core.commit == status.core.last.index;
+    return (status.snapshot_failed || status.majority_lacks_room) && status.snapshot_wait_ns != 0 &&
+           status.core.commit == status.core.last.index;
 }
 
 /* Returns whether some leader commits a small command. */
