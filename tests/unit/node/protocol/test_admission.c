@@ -177,3 +177,32 @@ Test(admission, the_cutoff_ends_with_a_timely_call_a_while_after_the_last_failur
     cr_assert_not(cuts_off(TIMEOUT - MS));
     cr_assert_not(cuts_off(MS));
 }
+
+/* Lets a call get its turn every 10 ms, with this much time left. Returns for how long they are refused at the end. */
+static dgraft_time_ns refused_lately_ns(dgraft_time_ns duration_ns, dgraft_time_ns left_ns)
+{
+    dgraft_time_ns refused_ns = 0;
+    for (const dgraft_time_ns end_ns = now_ns + duration_ns; now_ns < end_ns; now_ns += 10 * MS) {
+        refused_ns = cuts_off(left_ns) ? refused_ns + 10 * MS : 0;
+        cr_assert_not(cuts_off(TIMEOUT), "its replacement has not waited");
+    }
+    return refused_ns;
+}
+
+Test(admission, the_cutoff_is_not_kept_on_by_calls_that_wait_for_a_fifth_of_their_timeout)
+{
+    dgraft_admission_note_timeout(&cutoff, with_left(0), now_ns);
+    (void)refused_lately_ns(TIMEOUT, TIMEOUT / 2);
+    cr_assert_eq(refused_lately_ns(TIMEOUT, TIMEOUT / 5 * 4), TIMEOUT);
+    cr_assert_eq(refused_lately_ns(3 * TIMEOUT, TIMEOUT / 5 * 4), 0);
+    cr_assert_not(cuts_off(MS), "the cutoff has ended");
+}
+
+Test(admission, the_cutoff_is_strict_again_if_the_queue_grows_under_the_mild_rule)
+{
+    dgraft_admission_note_timeout(&cutoff, with_left(0), now_ns);
+    (void)refused_lately_ns(TIMEOUT, TIMEOUT / 4);
+    cr_assert_eq(refused_lately_ns(TIMEOUT / 2 * 5, TIMEOUT / 5 * 4), 0);
+    cr_assert(cuts_off(TIMEOUT / 2));
+    cr_assert(cuts_off(TIMEOUT / 5 * 4));
+}

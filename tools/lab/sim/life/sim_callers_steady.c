@@ -1,5 +1,8 @@
 /* A distant caller starts asynchronous calls at a fixed rate, through its real queue (sim_steady.h). Its program
- * retries each UNKNOWN, or cancels some calls, or does both. */
+ * retries each UNKNOWN, or cancels some calls, or does both.
+ *
+ * In some seeds it keeps a fixed number of calls in progress instead. L-PEAK: soon after a peak, none of them fails any
+ * more. */
 #include "sim_callers.h"
 #include "sim_steady.h"
 
@@ -8,6 +11,9 @@
 #define IN_FLIGHT       32u /* commands of one caller */
 #define RECOVERY_S      4u
 #define COMMANDS_NEEDED 2500u
+#define FIXED_EVERY     3u              /* seeds */
+#define FIXED_CALLS     (2 * IN_FLIGHT) /* each waits for one round trip, which is over an eighth of its timeout */
+#define FIXED_STEP_NS   (20 * NS_PER_MS)
 
 struct steady_call {
     struct client_call queued;
@@ -23,6 +29,7 @@ struct sim_steady_caller {
     uint32_t cancels;
     uint64_t max_wait_ns;         /* after which such a call is cancelled */
     struct client_link to_cancel; /* oldest first */
+    uint32_t in_progress;
     bool retries;
     bool loses_requests; /* in the outage; otherwise only the answers are lost */
     bool has_outage;
@@ -52,6 +59,7 @@ static void begin_call(void *context)
         sim_random_chance(world->random, caller->queries) || world->submitted == SIM_LIFE_COMMANDS_MAX;
     sim_callers_make_plain(world, &steady_call->call, is_query ? CALLER_QUERY : CALLER_SUBMIT);
     steady_call->call.timeout_ns = caller->steady.timeout_ns;
+    caller->in_progress++;
     client_list_init(&steady_call->cancel_link);
     if (sim_random_chance(world->random, caller->cancels)) {
         client_list_append(&caller->to_cancel, &steady_call->cancel_link);
@@ -76,6 +84,7 @@ static void end_try(struct sim_steady_caller *caller, struct steady_call *steady
     if (end == DGRAFT_REPLICA_DONE) {
         sim_steady_note_done(&caller->steady, call->begun_ns);
     }
+    caller->in_progress--;
     free(steady_call);
 }
 
@@ -125,6 +134,37 @@ static bool wait_a_while(void *context, uint64_t duration_ns)
     return sim_life_wait(caller->client->world, duration_ns);
 }
 
+/* Replaces each call that ends, for some timeouts. */
+static bool keep_in_progress(struct sim_steady_caller *caller, uint32_t count, uint32_t timeouts)
+{
+    caller->steady.unknown = caller->steady.not_done = 0;
+    for (uint64_t passed_ns = 0; passed_ns < timeouts * caller->steady.timeout_ns; passed_ns += FIXED_STEP_NS) {
+        for (uint32_t i = caller->in_progress; i < count; i++) {
+            begin_call(caller);
+        }
+        if (!wait_a_while(caller, FIXED_STEP_NS)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool survives_peak_of_fixed_load(struct sim_steady_caller *caller)
+{
+    const struct sim_steady *steady = &caller->steady;
+    caller->steady.origin_ns = *steady->now_ns;
+    caller->retries = false;
+    caller->cancels = caller->queries = 0;
+    sim_trace_line(&steady->run->trace, 0, "steady: %u calls stay in progress, after a peak", FIXED_CALLS);
+    if (!keep_in_progress(caller, 4 * FIXED_CALLS, 2) || !keep_in_progress(caller, FIXED_CALLS, 4) ||
+        !keep_in_progress(caller, FIXED_CALLS, 1)) {
+        return false;
+    }
+    return steady->not_done == 0 ||
+           sim_check_fail(&steady->run->check, "L-PEAK: %u calls are refused, four timeouts after a peak",
+                          steady->not_done);
+}
+
 bool sim_callers_survive_steady_load(struct sim_callers_client *client)
 {
     struct sim_life_world *world = client->world;
@@ -155,7 +195,9 @@ bool sim_callers_survive_steady_load(struct sim_callers_client *client)
     sim_client_queue_open(&caller.queue, client->client, &client->host);
 
     client->steady = &caller;
-    const bool holds = sim_steady_survives(&caller.steady, SIM_COUNT_CALLERS_STEADY);
+    const bool has_fixed_load = caller.steady.sheds_load && world->run->options.seed % FIXED_EVERY == 0;
+    const bool holds = has_fixed_load ? survives_peak_of_fixed_load(&caller)
+                                      : sim_steady_survives(&caller.steady, SIM_COUNT_CALLERS_STEADY);
     client->steady = NULL;
 
     caller.retries = false;
