@@ -84,6 +84,7 @@ void dgraft_driver_take_forward(struct dgraft_driver *driver, const struct dgraf
         return;
     }
     if (header->type == DGRAFT_FRAME_FORWARD && driver->base.leads) {
+        dgraft_sender_yield_note_waiting(&driver->sender, header->from);
         if (dgraft_forwarder_follow_stream(&driver->forwarder, header->from, frame->forward.stream)) {
             dgraft_driver_drop_early(driver, dgraft_node_set_of(header->from));
         }

@@ -58,6 +58,7 @@ struct dgraft_lane {
     bool peer;                        /* may change while no message is under way, */
     struct dgraft_flow_bounds bounds; /* as may these: a datagram is as large as the path allows */
     bool is_wide;                     /* the receiver has just said that it keeps many messages (fragment_private.h) */
+    bool yields;                      /* see dgraft_fragments_set_pace */
     struct dgraft_flow flow;
     struct dgraft_path path;
     struct outgoing *first; /* messages under way, the oldest first */

@@ -8,6 +8,7 @@
 #include "frame_send.h"
 #include "peers.h"
 #include "sender_flow.h"
+#include "sender_yield.h"
 
 /* How many bytes of records may be in all datagrams of one SEND, and in a frame that is sent in fragments on any
  * path. */
@@ -43,6 +44,7 @@ struct sender {
     struct deferred_answer *answers; /* to clients, given by the state machine while it applies */
     struct answer_repeats repeats;
     struct sender_flow flow;
+    struct sender_yield yield;
 };
 
 /* sender.c */
@@ -58,7 +60,7 @@ void dgraft_sender_flush(struct sender *sender);
 void dgraft_sender_flush_all(struct sender *sender);
 /* The same, if an append was sent since the last flush. Call it before records are released or overwritten. */
 void dgraft_sender_flush_appends(struct sender *sender);
-/* Sends and repeats fragments, if that is due. */
+/* Decides which followers yield, and sends and repeats fragments if that is due. */
 void dgraft_sender_wake(struct sender *sender);
 /* Passes a fragment to one of the two sets of fragments, as dgraft_fragments_receive does. */
 bool dgraft_sender_reassemble(struct sender *sender, struct dgraft_fragments *fragments,

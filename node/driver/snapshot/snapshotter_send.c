@@ -46,6 +46,7 @@ static bool send_chunk(struct snapshotter *snapshotter, const struct dgraft_acti
     }
 
     dgraft_sender_flow_cancel(snapshotter->sender, dgraft_node_set_first(send->receivers));
+    dgraft_sender_yield_note_chunk(snapshotter->sender, dgraft_node_set_first(send->receivers));
     watch_receivers(snapshotter, send->receivers, chunk->offset, chunk->bytes);
     atomic_store(&snapshotter->base->health.turn_waits_for_disk, true);
     const enum dgraft_status status =
@@ -75,7 +76,7 @@ static void fill_window(struct snapshotter *snapshotter, dgraft_node_id id)
     struct dgraft_action_send send = {.receivers = dgraft_node_set_of(id), .message = sending->window.message};
     struct dgraft_snapshot_chunk *chunk = &send.message.u.snapshot_chunk;
 
-    for (;;) {
+    while (!dgraft_sender_yield_rests(sender, id)) {
         *chunk = dgraft_chunk_window_next(&sending->window, bytes_max);
         if (chunk->bytes == 0 || !send_chunk(snapshotter, &send)) {
             return;

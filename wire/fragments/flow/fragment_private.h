@@ -8,6 +8,15 @@
  * holds one of the receiver's few places until it is complete. */
 void dgraft_fragments_withdraw(struct dgraft_fragments *fragments, const struct dgraft_address *address, uint64_t key);
 
+enum lane_pace {
+    LANE_AT_FULL_SPEED = 0,
+    LANE_YIELDS /* one datagram is in flight at a time, with pauses between them */
+};
+
+/* Sets the pace of the messages to an address. Does nothing if none was sent there lately. */
+void dgraft_fragments_set_pace(struct dgraft_fragments *fragments, const struct dgraft_address *address,
+                               enum lane_pace pace);
+
 /* Between a client and a member, a *wide* lane has up to WIDE_MESSAGES_MAX messages under way, if they total no more
  * than WIDE_BYTES_MAX. Otherwise it has `incoming_per_source`, as any lane.
  *

@@ -57,29 +57,6 @@ static bool wait_a_while(void *context, uint64_t duration_ns)
     return sim_go_on(run, run->now_ns + duration_ns);
 }
 
-/* The links have room to send each command once to each follower. A follower that falls behind in a peak receives
- * snapshots instead. If each is larger than the commands since the last one, the links cannot carry CAPACITY. */
-static bool snapshots_outweigh_commands(const struct sim_node *leader)
-{
-    const struct sim_snapshot_plan *plan = &leader->run->plan.snapshots;
-    if (plan->every == 0 || plan->by_bytes) {
-        return false;
-    }
-    return sim_stage_status(leader).core.snapshot.size > plan->every * COMMAND_BYTES;
-}
-
-/* Restarts the members so that a snapshot is due only when the log has grown by the size of the last one, as in a
- * replica. Returns false after a finding. */
-static bool restart_with_snapshots_by_bytes(struct sim_run *run, dgraft_node_set members)
-{
-    sim_trace_line(&run->trace, 0, "steady: the members restart, and the size of the log decides on snapshots");
-    run->plan.snapshots.by_bytes = true;
-    for (dgraft_node_set left = members; left != 0; left &= left - 1) {
-        sim_stage_restart(&run->nodes[dgraft_node_set_first(left)]);
-    }
-    return sim_stage_settle(run, members) != NULL;
-}
-
 bool sim_calls_steady(struct sim_run *run)
 {
     const struct sim_node *leader = sim_only_leader(run);
@@ -92,11 +69,6 @@ bool sim_calls_steady(struct sim_run *run)
     const uint64_t followers = dgraft_node_set_count(members) - 1;
     if (followers == 0) {
         return true;
-    }
-
-    run->stages_health = true;
-    if (snapshots_outweigh_commands(leader) && !restart_with_snapshots_by_bytes(run, members)) {
-        return false;
     }
 
     struct steady_member member = {.steady = {.run = run,
@@ -115,6 +87,7 @@ bool sim_calls_steady(struct sim_run *run)
     run->network.link = (struct sim_link){.bytes_per_s = followers * CAPACITY * (COMMAND_BYTES + OVERHEAD_BYTES),
                                           .queue_bytes = followers * LINK_QUEUE_BYTES};
     run->calls->steady = &member.steady;
+    run->stages_health = true;
     const bool holds = sim_steady_survives(&member.steady, SIM_COUNT_CALLS_STEADY);
 
     run->calls->steady = NULL;

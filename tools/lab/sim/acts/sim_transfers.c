@@ -2,6 +2,9 @@
  * large commands to all followers, a backlog of small ones to a follower that was away, and a snapshot. L-LINK: no
  * transfer costs an election, or sends more than 1.1 times its bytes, and the link does not stand idle for long.
  *
+ * L-SPARE: beside a steady load that takes three fifths of the link, a follower catches up from the log or a snapshot
+ * on the rest, and no command waits for long.
+ *
  * It also takes commands over fast links that reorder and lose nothing. L-REORDER: if the delays differ by less than a
  * quarter of a round trip, no append is refused, and the commands take at most 1.5 times as long as on the same links
  * with the longest delay. They may send no more bytes than a transfer. */
@@ -17,6 +20,11 @@
 #define UNCOMMITTED_BYTES   200000u
 #define STEP_NS             (5 * NS_PER_MS)
 #define SLOWNESS_MAX        4u /* times the time that the bytes need on the link, or at 10 Mbit/s if that is longer */
+
+#define LOAD_BYTES        2000u
+#define LOAD_WIRE_BYTES   2300u   /* with heads and heartbeats */
+#define LOAD_LINK_MAX     250000u /* bytes a second; on a faster link, catching up ends too soon to delay anything */
+#define LOAD_LATENCY_NS   (1500 * NS_PER_MS)
 
 struct transfer {
     struct sim_run *run;
@@ -169,16 +177,53 @@ static bool send_commands(struct transfer *transfer, uint32_t command_bytes)
     return propose(transfer, command_bytes) && finish(transfer);
 }
 
-static bool send_backlog(struct transfer *transfer, uint32_t command_bytes)
+/* Offers a steady load until the follower has what it lacked at the beginning. */
+static bool finish_beside_load(struct transfer *transfer)
+{
+    struct sim_run *run = transfer->run;
+    const uint64_t rate = run->network.link.bytes_per_s = dgraft_min(transfer->link.bytes_per_s, LOAD_LINK_MAX);
+    const uint64_t others = dgraft_node_set_count(transfer->members) - 2;
+    const uint64_t every_ns = others * LOAD_WIRE_BYTES * NS_PER_S / (rate / 5 * 3);
+    const dgraft_index goal = sim_stage_status(transfer->leader).core.last.index;
+    uint64_t next_ns = run->now_ns;
+    uint64_t longest_ns = 0;
+
+    transfer->until_ns = run->now_ns + SETTLE_NS + SLOWNESS_MAX * transfer->bytes * NS_PER_S / (rate / 5 * 2);
+    for (uint64_t oldest = run->operation_count; sim_stage_status(transfer->follower).core.applied < goal;) {
+        for (; next_ns <= run->now_ns; next_ns += every_ns) {
+            (void)sim_propose(run, transfer->leader, LOAD_BYTES);
+        }
+        while (oldest < run->operation_count && run->operations[oldest]->ended) {
+            oldest++;
+        }
+        if (oldest < run->operation_count) {
+            longest_ns = dgraft_max(longest_ns, run->now_ns - run->operations[oldest]->begun_ns);
+        }
+        if (longest_ns > LOAD_LATENCY_NS) {
+            return sim_check_fail(&run->check, "L-SPARE: commands wait for %s", transfer->name);
+        }
+        if (!go_on(transfer)) {
+            return false;
+        }
+    }
+
+    sim_trace_line(&run->trace, 0, "%s beside a load ends after %llu ms; the slowest command took %llu", transfer->name,
+                   (unsigned long long)((run->now_ns - transfer->began_ns) / NS_PER_MS),
+                   (unsigned long long)(longest_ns / NS_PER_MS));
+    run->network.link = (struct sim_link){.bytes_per_s = 0};
+    return sim_stage_settle(run, transfer->members) != NULL;
+}
+
+static bool send_backlog(struct transfer *transfer, uint32_t command_bytes, bool (*end)(struct transfer *))
 {
     if (!leave_behind(transfer, command_bytes) || !wait_a_while(transfer)) {
         return false;
     }
     begin(transfer, "catching up from the log", log_bytes(transfer, command_bytes));
-    return finish(transfer);
+    return end(transfer);
 }
 
-static bool send_snapshot(struct transfer *transfer)
+static bool send_snapshot(struct transfer *transfer, bool (*end)(struct transfer *))
 {
     if (!leave_behind(transfer, 20000) || !wait_a_while(transfer)) {
         return false;
@@ -197,7 +242,7 @@ static bool send_snapshot(struct transfer *transfer)
 
     transfer->follower->installs_healed = 0;
     begin(transfer, "a snapshot", status.snapshot.size);
-    return finish(transfer);
+    return end(transfer);
 }
 
 /* Returns how long a series of commands takes after a pause; 0: the transfers end here. */
@@ -229,6 +274,14 @@ static void send_reordered(struct transfer *transfer, uint32_t command_bytes)
                              (unsigned long long)(ordered_ns / NS_PER_MS));
     }
     *rates = before;
+}
+
+/* Returns false if the transfers end here. */
+static bool catch_up_beside_load(struct transfer *transfer)
+{
+    const bool by_snapshot = transfer->run->plan.snapshots.every != 0 && transfer->run->options.seed % 2 == 0;
+    transfer->rule = "L-SPARE";
+    return by_snapshot ? send_snapshot(transfer, finish_beside_load) : send_backlog(transfer, 5000, finish_beside_load);
 }
 
 /* Starts all nodes again with raftd's timeout and limits, and waits for a leader. */
@@ -281,8 +334,8 @@ bool sim_transfers(struct sim_run *run)
                    (unsigned long long)transfer.link.burst_bytes,
                    (unsigned long long)run->network.rates.delay_min_ns / 1000);
     if (restart(&transfer) && send_commands(&transfer, sizes[sim_random_below(random, 4)]) &&
-        send_backlog(&transfer, sizes[sim_random_below(random, 4)]) &&
-        (run->plan.snapshots.every == 0 || send_snapshot(&transfer))) {
+        send_backlog(&transfer, sizes[sim_random_below(random, 4)], finish) &&
+        (run->plan.snapshots.every == 0 || send_snapshot(&transfer, finish)) && catch_up_beside_load(&transfer)) {
         transfer.proposer = sim_forwards_proposals(run) ? transfer.follower : transfer.leader;
         send_reordered(&transfer, sizes[sim_random_below(random, 4)]);
     }

@@ -116,6 +116,47 @@ Test(connections, give_a_follower_that_catches_up_more_than_the_load_takes)
     cr_assert_eq(budget_for(behind, 2000), 256 * KIB);
 }
 
+/* Lets the watched entry be overdue, while commits go on. */
+static void make_commits_late(void)
+{
+    const dgraft_time_ns now_ns = leader->base.now_ns;
+    leader->sender.yield.watch = (struct commit_watch){.commit = leader->base.commit,
+                                                       .advanced_ns = now_ns,
+                                                       .watched = UINT64_MAX,
+                                                       .since_ns = now_ns,
+                                                       .took_ns = 1000 * RIG_MS};
+    dgraft_sender_yield_update(&leader->sender);
+}
+
+Test(connections, give_little_to_a_follower_that_is_far_behind_while_commits_are_late)
+{
+    (void)budget_for(healthy, 1001);
+    (void)budget_for(behind, 1000000);
+    make_commits_late();
+    cr_assert_eq(budget_for(behind, 1000000), YIELD_WINDOW_BYTES);
+    cr_assert_eq(budget_for(healthy, 1001), 256 * KIB);
+
+    dgraft_sender_flow_chunk_sent(&leader->sender, behind);
+    leader->base.now_ns += 10 * RIG_MS;
+    dgraft_sender_flow_chunks_delivered(&leader->sender, behind, YIELD_WINDOW_BYTES);
+    cr_assert_eq(budget_for(behind, 1000000), 0);
+    leader->base.now_ns += 30 * RIG_MS;
+    cr_assert_eq(budget_for(behind, 1000000), YIELD_WINDOW_BYTES);
+}
+
+Test(connections, keep_serving_a_follower_whose_program_waits_unless_it_lacks_much_more)
+{
+    dgraft_sender_yield_note_waiting(&leader->sender, behind);
+    leader->sender.flow.peers[behind].newest = (struct flow_sent){.last = 1, .bytes = KIB};
+    (void)budget_for(behind, 1500);
+    make_commits_late();
+    cr_assert_eq(budget_for(behind, 1500), 256 * KIB);
+
+    (void)budget_for(behind, 1000000);
+    make_commits_late();
+    cr_assert_eq(budget_for(behind, 1000000), YIELD_WINDOW_BYTES);
+}
+
 static size_t sent_bytes;
 
 static enum dgraft_status note_size(struct dgraft_transport *transport, const struct dgraft_outgoing *outgoing)
