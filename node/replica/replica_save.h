@@ -36,7 +36,8 @@ bool dgraft_replica_is_opener(struct dgraft_replica *replica);
 
 /* replica_save_relay.c */
 
-/* Runs `save` on the program's thread, and writes its bytes to `to` on this one. Returns false if either has failed. */
+/* Runs `save` on the program's thread, and writes its bytes to `to` on this one. Returns false if either has failed.
+ * Sets `to->failed` if there is no memory to carry the bytes. */
 bool dgraft_replica_relay_save(struct dgraft_replica *replica,
                                bool (*save)(struct dgraft_replica *replica, struct dgraft_snapshot_writer *to),
                                struct dgraft_snapshot_writer *to);

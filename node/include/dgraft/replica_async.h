@@ -123,8 +123,8 @@ enum dgraft_replica_end dgraft_replica_read_with(struct dgraft_replica *replica,
  *   - A blocking call runs the functions of its own replica only, and none while dgraft_replica_backup copies its file.
  *     A blocking call of caller.h runs none. Your functions can neither close another replica with this option, nor
  *     make a blocking call on one that this thread dispatches.
- *   - With `freeze`, `save` runs on a thread of its own. Without it, the saved bytes wait in memory for the disk, and
- *     commands wait for them.
+ *   - With `freeze`, `save` runs on a thread of its own. Without it, up to 32 MiB of saved bytes wait in memory for
+ *     the disk, and commands wait for them. Beyond that, `save` and your loop wait for the disk, and `log` says so.
  *   - dgraft_replica_take reads the disk, and dgraft_replica_state_lost syncs a file, on your thread. After a crash,
  *     the replay notes its progress in a file there.
  *   - After `load`, `commit` may first get an empty bookmark. The real one follows in a batch without commands.
