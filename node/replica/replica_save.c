@@ -14,6 +14,7 @@ struct dgraft_replica_reader {
     struct snapshot_loader *loader; /* NULL: the bytes are in memory */
     const uint8_t *bytes;
     size_t size;
+    int error; /* errno after the program's function */
 };
 
 bool dgraft_replica_is_opener(struct dgraft_replica *replica)
@@ -142,8 +143,10 @@ static bool load_state(struct dgraft_replica_reader *reader)
     const struct dgraft_replica_options *program = &replica->program;
     make_room_for_load(replica);
     begin_replacing(replica, program->load != NULL ? "load" : "load_from");
+    errno = 0;
     const bool loaded = program->load != NULL ? program->load(program->state, reader->bytes, reader->size)
                                               : program->load_from(program->state, reader);
+    reader->error = errno;
     return end_replacing(replica, loaded);
 }
 
@@ -177,6 +180,9 @@ static bool replace_state(struct dgraft_replica *replica, struct dgraft_replica_
     }
 
     dgraft_dispatcher_call(&replica->dispatcher, run_replacement, &replacement);
+    if (reader != NULL) {
+        errno = reader->error; /* tells the loader of a lack of memory, also on another thread */
+    }
     return replacement.is_done;
 }
 

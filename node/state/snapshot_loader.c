@@ -68,6 +68,9 @@ static enum loader_step parse_preamble(struct snapshot_loader *loader)
 
     loader->refusal =
         dgraft_snapshot_state_decode(loader->bytes, loader->size, snapshot->size, snapshot->position.index, state);
+    if (loader->refusal == DGRAFT_REFUSAL_MEMORY) {
+        return LOADER_NO_MEMORY; /* nothing is wrong with the snapshot */
+    }
     if (loader->refusal != DGRAFT_ACCEPT) {
         return LOADER_REFUSED;
     }
