@@ -43,10 +43,11 @@ static void free_whole(struct whole *whole)
     free(whole);
 }
 
-void *dgraft_machine_save_begin(const struct dgraft_state_machine *machine, uint32_t version)
+void *dgraft_machine_save_begin(const struct dgraft_state_machine *machine, uint32_t version,
+                                struct dgraft_snapshot_writer *writer)
 {
     if (dgraft_machine_freezes(machine)) {
-        return machine->extension->freeze(machine->context, version);
+        return machine->extension->freeze(machine->context, version, writer);
     }
     if (machine->stream != NULL) {
         return machine->stream->save_begin(machine->context);
@@ -54,6 +55,7 @@ void *dgraft_machine_save_begin(const struct dgraft_state_machine *machine, uint
 
     struct whole *whole = calloc(1, sizeof *whole);
     if (whole == NULL) {
+        writer->failed = true;
         return NULL;
     }
 

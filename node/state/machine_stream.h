@@ -38,8 +38,9 @@ struct dgraft_machine_extension {
     /* Instead of `restore`: reads the state with dgraft_loader_read. */
     bool (*restore_from)(void *context, struct snapshot_loader *loader);
 
-    /* Instead of `snapshot` in a driver: as save_begin, save_piece and save_end of a stream. */
-    void *(*freeze)(void *context, uint32_t version);
+    /* Instead of `snapshot` in a driver: as save_begin, save_piece and save_end of a stream. The first sets
+     * `writer->failed` as dgraft_machine_save_begin does. */
+    void *(*freeze)(void *context, uint32_t version, struct dgraft_snapshot_writer *writer);
     enum dgraft_save_step (*save_piece)(void *context, void *saving, struct dgraft_snapshot_writer *writer);
     void (*save_end)(void *context, void *saving);
     bool (*is_frozen)(void *context); /* a save that was ended early is still running, and `freeze` would wait for it */
@@ -124,8 +125,12 @@ static inline uint32_t dgraft_machine_version(const struct dgraft_state_machine 
     return machine->version != 0 ? machine->version : 1;
 }
 
-/* As the functions of struct dgraft_state_stream. */
-void *dgraft_machine_save_begin(const struct dgraft_state_machine *machine, uint32_t version);
+#define SAVE_SHORTAGE_TEXT "out of memory or threads: raise the limits of the process"
+
+/* As the functions of struct dgraft_state_stream. If a save cannot begin for lack of memory or threads, that sets
+ * `failed` in the writer that would have received its pieces. */
+void *dgraft_machine_save_begin(const struct dgraft_state_machine *machine, uint32_t version,
+                                struct dgraft_snapshot_writer *writer);
 enum dgraft_save_step dgraft_machine_save_piece(const struct dgraft_state_machine *machine, void *saving,
                                                 struct dgraft_snapshot_writer *writer);
 void dgraft_machine_save_end(const struct dgraft_state_machine *machine, void *saving);

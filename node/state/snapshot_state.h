@@ -20,7 +20,7 @@ struct dgraft_snapshot_writer {
     uint8_t *bytes;
     size_t size;
     size_t capacity;
-    bool failed; /* there was no memory */
+    bool failed; /* dgraft had no memory for the bytes, so the state machine is not to blame */
     bool (*pass_on)(void *context, const uint8_t *bytes, size_t size);
     void *context;
     uint32_t version; /* of the commands in the state that a machine's `snapshot` writes */

@@ -41,7 +41,9 @@ static bool save_machine(const struct dgraft_state_machine *machine, uint32_t ve
 {
     struct dgraft_snapshot_writer writer = {.pass_on = take_bytes, .context = draft, .version = version};
     if (machine->stream == NULL) {
-        return machine->snapshot(machine->context, &writer);
+        const bool saved = machine->snapshot(machine->context, &writer);
+        draft->buffer.failed = draft->buffer.failed || writer.failed;
+        return saved;
     }
 
     void *saving = machine->stream->save_begin(machine->context);

@@ -62,6 +62,7 @@ struct health {
     bool reluctant;                  /* what it was last told about leading */
     bool reopen_wanted;              /* the core has asked for the storage to be opened again */
     bool save_failed;                /* the newest attempt to make a snapshot, but not one for a backup */
+    bool save_lacked_memory;         /* or threads: the newest attempt that has failed, also one for a backup */
     struct health_damage damage;
 };
 
@@ -236,6 +237,12 @@ void dgraft_health_snapshot_made(struct base *base);
 static inline void dgraft_health_note_save(struct base *base, bool succeeded)
 {
     base->health.save_failed = !succeeded;
+}
+
+/* Notes why a snapshot has failed, also one for a backup. */
+static inline void dgraft_health_note_save_error(struct base *base, enum dgraft_status status)
+{
+    base->health.save_lacked_memory = status == DGRAFT_STATUS_NO_MEMORY;
 }
 
 /* Returns the event that tells the core about damage. Nothing more is read until the storage is opened again. */

@@ -92,6 +92,7 @@ enum make_step dgraft_snapshotter_save_unlocked(struct snapshotter *snapshotter,
     written->status = DGRAFT_OK;
     dgraft_applier_begin_snapshot_call(snapshotter->applier);
     const bool saved = machine->snapshot(machine->context, &writer) && !is_abandoned(&call);
+    snapshotter->making.buffer.failed = snapshotter->making.buffer.failed || writer.failed;
     if (!saved && call.has_file && written->status == DGRAFT_OK) {
         /* This frees the file's space, as a failed write does. */
         written->status = dgraft_snapshotter_begin_file(snapshotter, &written->why);
@@ -105,15 +106,16 @@ enum make_step dgraft_snapshotter_save_unlocked(struct snapshotter *snapshotter,
     return call.has_file ? MAKE_WRITE : MAKE_BEGIN;
 }
 
-void *dgraft_snapshotter_begin_saving(struct snapshotter *snapshotter, uint32_t version)
+void *dgraft_snapshotter_begin_saving(struct snapshotter *snapshotter, uint32_t version,
+                                      struct dgraft_snapshot_writer *writer)
 {
     const struct dgraft_state_machine *machine = &snapshotter->base->options.machine;
     if (!dgraft_machine_freezes(machine)) {
-        return dgraft_machine_save_begin(machine, version);
+        return dgraft_machine_save_begin(machine, version, writer);
     }
 
     dgraft_applier_begin_snapshot_call(snapshotter->applier);
-    void *saving = dgraft_machine_save_begin(machine, version);
+    void *saving = dgraft_machine_save_begin(machine, version, writer);
     dgraft_applier_end_snapshot_call(snapshotter->applier);
     return saving;
 }

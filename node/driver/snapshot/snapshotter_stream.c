@@ -39,6 +39,7 @@ static bool save_whole(struct snapshotter *snapshotter)
 
     const bool saved = machine->snapshot(machine->context, &writer);
     dgraft_applier_end_snapshot_call(snapshotter->applier);
+    stream->buffer.failed = stream->buffer.failed || writer.failed;
     seal_stream(stream);
     return saved && !stream->buffer.failed && !atomic_load(&snapshotter->making.stopped);
 }
@@ -72,9 +73,10 @@ const char *dgraft_backup_stream_begin(struct snapshotter *snapshotter, struct s
     (void)XXH3_64bits_update(stream->hash, stream->buffer.bytes, stream->buffer.size);
     const bool in_pieces = machine->stream != NULL || dgraft_machine_freezes(machine);
     stream->saving =
-        in_pieces ? dgraft_snapshotter_begin_saving(snapshotter, dgraft_sessions_version(&sessions)) : NULL;
+        in_pieces ? dgraft_snapshotter_begin_saving(snapshotter, dgraft_sessions_version(&sessions), &stream->buffer)
+                  : NULL;
     if (in_pieces ? stream->saving == NULL : !save_whole(snapshotter)) {
-        dgraft_backups_stop_stream(snapshotter, BACKUP_NOT_SAVED);
+        dgraft_backups_stop_stream(snapshotter, dgraft_backups_describe_unsaved(snapshotter));
     }
     if (applier->in_snapshot_call) { /* last, because the requests that waited may read or end this backup */
         dgraft_applier_resume(applier);

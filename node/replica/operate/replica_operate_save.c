@@ -6,7 +6,14 @@
 #include <unistd.h>
 
 #define CANNOT_SAVE_TEXT "this member cannot save its state: %.400s"
-#define NOT_SAVED_TEXT   "the state was not saved, because `save` or a write to the directory failed: `log` has the cause"
+
+static void end_unsaved(struct call *call, const struct dgraft_driver *driver)
+{
+    dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE, "the state was not saved, because %s",
+                       dgraft_driver_save_lacked_memory(driver)
+                           ? "this member is " SAVE_SHORTAGE_TEXT
+                           : "`save` or a write to the directory failed: `log` has the cause");
+}
 
 /* Returns whether the call has ended. */
 static bool step_save(struct call *call, struct dgraft_driver *driver, const struct dgraft_driver_status *status)
@@ -35,7 +42,7 @@ static bool step_save(struct call *call, struct dgraft_driver *driver, const str
     } else if (status->keeps_snapshot) {
         dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE, KEEPS_SNAPSHOT_TEXT);
     } else if (save->save_requested && status->snapshots.failed > save->saves_failed) {
-        dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE, NOT_SAVED_TEXT);
+        end_unsaved(call, driver);
     } else {
         if (!save->save_requested) {
             save->saves_failed = status->snapshots.failed;
@@ -90,7 +97,7 @@ static bool step_backup(struct call *call, struct dgraft_driver *driver, const s
     } else if (status->poisoned) {
         dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE, CANNOT_SAVE_TEXT, status->poisoned_why.text);
     } else if (stage != DGRAFT_STATUS_NOT_LEADER) {
-        dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE, NOT_SAVED_TEXT);
+        end_unsaved(call, driver);
     } else {
         return false;
     }
