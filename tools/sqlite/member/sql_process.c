@@ -5,6 +5,7 @@
 #include "library_thread.h"
 #include "sql_map.h"
 
+#include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -60,6 +61,11 @@ static void forget_in_child(void)
 
 __attribute__((constructor)) static void watch_forks(void)
 {
+    /* A thread may allocate under process_lock, so a fork must take that lock before the allocator's. The handlers that
+     * are registered last run first, and jemalloc registers its own at its first use. */
+    void *volatile first_use = malloc(1);
+    free(first_use);
+
     (void)dgraft_fork_count_start();
     (void)pthread_atfork(sql_process_lock, sql_process_unlock, forget_in_child);
 }

@@ -1,6 +1,9 @@
 /* Starts nng (nng_start.h). nng starts all of its threads at its first use, and cannot report two failures:
  *   - if it gets only some of its threads, it crashes or hangs while it cleans up. So as many threads are tried first;
- *   - in a child of a process that has used it, it aborts. So each fork notes whether nng runs. */
+ *   - in a child of a process that has used it, it aborts. So each fork notes whether nng runs.
+ *
+ * The allocator's handler for fork may run before ours, and then holds its locks. So our handlers neither allocate nor
+ * wait for a thread that may. */
 #include "nng_start.h"
 
 #include "library_thread.h"
@@ -9,9 +12,9 @@
 #include "nng_warning.h"
 #include "time_units.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,12 +24,13 @@
 
 /* nng has threads to poll, reap and keep time, four to resolve names, and some for each processor. */
 enum { FIXED_THREADS = 7, TASK_THREADS_MAX = 16, OLD_EXPIRY_THREADS_MAX = 256, EXPIRY_THREADS_MAX = 8 };
-enum { THREADS_MAX = FIXED_THREADS + TASK_THREADS_MAX + OLD_EXPIRY_THREADS_MAX };
+enum { THREADS_MAX = FIXED_THREADS + TASK_THREADS_MAX + OLD_EXPIRY_THREADS_MAX + 1 };
 
 /* A debugger may keep an ended thread for longer. */
 enum { EXIT_POLLS_MAX = 1000 };
 
 static pthread_mutex_t start_lock = PTHREAD_MUTEX_INITIALIZER;
+static atomic_uint starting; /* threads that hold or wait for that lock */
 static atomic_bool has_started;
 static bool has_started_in_parent;
 
@@ -52,7 +56,7 @@ static bool is_nng_thread(int tasks, const char *task)
     static const char prefix[] = "nng:";
     char path[NAME_MAX + sizeof "/comm"];
     char name[sizeof prefix] = "";
-    (void)snprintf(path, sizeof path, "%s/comm", task);
+    memcpy(stpcpy(path, task), "/comm", sizeof "/comm");
     const int file = openat(tasks, path, O_RDONLY | O_CLOEXEC);
     if (file < 0) {
         return false;
@@ -63,44 +67,48 @@ static bool is_nng_thread(int tasks, const char *task)
     return matches;
 }
 
+/* What getdents64 returns. musl has no struct dirent64, and its struct dirent is not glibc's on 32 bits. */
+struct task_entry {
+    uint64_t inode;
+    int64_t offset;
+    unsigned short bytes;
+    unsigned char type;
+    char name[];
+};
+
 /* Notices if the program has started nng by itself. nng cannot be asked: each of its functions would start it. */
 static void look_for_nng_threads(void)
 {
-    DIR *tasks = atomic_load(&has_started) ? NULL : opendir("/proc/self/task");
-    if (tasks == NULL) {
+    const int tasks = atomic_load(&has_started) ? -1 : open("/proc/self/task", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (tasks < 0) {
         return;
     }
 
-    for (const struct dirent *task = readdir(tasks); task != NULL; task = readdir(tasks)) {
-        if (is_nng_thread(dirfd(tasks), task->d_name)) {
-            atomic_store(&has_started, true);
-            break;
+    _Alignas(struct task_entry) char entries[1024]; /* opendir would allocate */
+    long filled = 0;
+    while (!atomic_load(&has_started) && (filled = syscall(SYS_getdents64, tasks, entries, sizeof entries)) > 0) {
+        for (long at = 0; at < filled;) {
+            const struct task_entry *task = (const void *)(entries + at);
+            if (is_nng_thread(tasks, task->name)) {
+                atomic_store(&has_started, true);
+            }
+            at += task->bytes;
         }
     }
-    (void)closedir(tasks);
-}
-
-static void before_fork(void)
-{
-    (void)pthread_mutex_lock(&start_lock);
-    look_for_nng_threads();
-}
-
-static void after_fork_in_parent(void)
-{
-    (void)pthread_mutex_unlock(&start_lock);
+    (void)close(tasks);
 }
 
 static void after_fork_in_child(void)
 {
-    has_started_in_parent = atomic_load(&has_started);
-    (void)pthread_mutex_unlock(&start_lock);
+    if (atomic_load(&starting) > 0 || atomic_load(&has_started)) {
+        has_started_in_parent = true;
+    }
 }
 
 /* The program may use nng and fork before its first call of this library. */
 __attribute__((constructor)) static void watch_forks(void)
 {
-    (void)pthread_atfork(before_fork, after_fork_in_parent, after_fork_in_child);
+    (void)pthread_atfork(look_for_nng_threads, NULL, after_fork_in_child);
 }
 
 static unsigned count_needed_threads(void)
@@ -160,25 +168,37 @@ static unsigned try_threads(unsigned count)
     return running;
 }
 
+struct starter {
+    struct trial_thread self;
+    int error;
+};
+
+static void *initialize_nng(void *context)
+{
+    struct starter *starter = context;
+    starter->self.system_id = syscall(SYS_gettid);
+    starter->error = dgraft_nng_initialize();
+    return NULL;
+}
+
+/* A thread of ours starts those of nng, which inherit its signal mask and priority. */
 static enum dgraft_status start_threads(char *why, size_t why_bytes)
 {
-    const unsigned needed = count_needed_threads();
+    struct starter starter = {0};
+    const unsigned needed = count_needed_threads() + 1;
     const unsigned granted = try_threads(needed);
-    if (granted < needed) {
+    if (granted < needed || dgraft_thread_create(&starter.self.thread, NULL, initialize_nng, &starter) != 0) {
         (void)snprintf(why, why_bytes,
                        "cannot start nng: it needs %u threads, and the system grants %u. Raise the limit on threads or "
                        "memory, such as `ulimit -u` or TasksMax=",
-                       needed, granted);
+                       needed, granted < needed ? granted : 0);
         return DGRAFT_STATUS_NO_MEMORY;
     }
 
-    sigset_t signals;
-    dgraft_signals_block(&signals);
-    const int error = dgraft_nng_initialize();
-    dgraft_signals_restore(&signals);
-    if (error != 0) {
-        (void)snprintf(why, why_bytes, "cannot start nng: %s", dgraft_nng_error_text(error));
-        return dgraft_nng_status(error);
+    await_exit(&starter.self);
+    if (starter.error != 0) {
+        (void)snprintf(why, why_bytes, "cannot start nng: %s", dgraft_nng_error_text(starter.error));
+        return dgraft_nng_status(starter.error);
     }
 
     atomic_store(&has_started, true);
@@ -194,9 +214,11 @@ enum dgraft_status dgraft_nng_start(char *why, size_t why_bytes)
         return DGRAFT_STATUS_UNSUPPORTED;
     }
 
+    atomic_fetch_add(&starting, 1);
     (void)pthread_mutex_lock(&start_lock);
     look_for_nng_threads();
     const enum dgraft_status status = atomic_load(&has_started) ? DGRAFT_OK : start_threads(why, why_bytes);
     (void)pthread_mutex_unlock(&start_lock);
+    atomic_fetch_sub(&starting, 1);
     return status;
 }

@@ -4,6 +4,7 @@
 #include <criterion/criterion.h>
 #include <dirent.h>
 #include <errno.h>
+#include <malloc.h>
 #include <nng/nng.h>
 #include <nng/protocol/bus0/bus.h>
 #include <pthread.h>
@@ -13,6 +14,7 @@
 
 static int threads_left = -1; /* for dgraft, not for nng; -1: no limit */
 static int threads_made;
+static void (*before_thread)(void); /* is called once */
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp,readability-identifier-naming) */
 int __real_pthread_create(pthread_t *thread, const pthread_attr_t *attributes, void *(*run)(void *), void *context);
@@ -20,6 +22,12 @@ int __wrap_pthread_create(pthread_t *thread, const pthread_attr_t *attributes, v
 
 int __wrap_pthread_create(pthread_t *thread, const pthread_attr_t *attributes, void *(*run)(void *), void *context)
 {
+    void (*call)(void) = before_thread;
+    if (call != NULL) {
+        before_thread = NULL;
+        call();
+    }
+
     if (threads_left == 0) {
         return EAGAIN;
     }
@@ -57,7 +65,8 @@ Test(nng_start, nng_starts_only_if_all_of_its_threads_fit)
     }
 
     cr_assert_not_null(transport);
-    cr_assert_leq(count_threads() - before, threads_made, "nng has started more threads than were tried");
+    /* The thread that starts nng is made twice: in the trial, and then to do that. */
+    cr_assert_leq(count_threads() - before, threads_made - 2, "nng has started more threads than were tried");
     transport->ops->close(transport);
 }
 
@@ -93,4 +102,38 @@ Test(nng_start, a_child_cannot_open_a_bus_if_its_parent_has_used_nng_by_itself)
     cr_assert_eq(nng_bus0_open(&own), 0);
     cr_assert_eq(open_in_child(), DGRAFT_STATUS_UNSUPPORTED);
     cr_assert_eq(nng_close(own), 0);
+}
+
+static void expect_refusal_in_child(void)
+{
+    cr_assert_eq(open_in_child(), DGRAFT_STATUS_UNSUPPORTED);
+}
+
+/* The thread that starts nng allocates, and the allocator's handler for fork may already hold its locks. */
+Test(nng_start, a_fork_does_not_wait_while_nng_is_started)
+{
+    before_thread = expect_refusal_in_child;
+    close_patiently(open_at(NULL, 1));
+    cr_assert_null(before_thread);
+}
+
+/* glibc makes an arena at a thread's first allocation. */
+static void *measure_fork(void *grown)
+{
+    const size_t before = mallinfo2().arena;
+    const pid_t child = fork();
+    if (child == 0) {
+        _exit(0);
+    }
+    *(bool *)grown = waitpid(child, NULL, 0) != child || mallinfo2().arena > before;
+    return NULL;
+}
+
+Test(nng_start, a_fork_allocates_nothing)
+{
+    pthread_t thread;
+    bool grown = true;
+    cr_assert_eq(pthread_create(&thread, NULL, measure_fork, &grown), 0);
+    cr_assert_eq(pthread_join(thread, NULL), 0);
+    cr_assert_not(grown);
 }
