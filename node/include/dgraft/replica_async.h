@@ -10,6 +10,9 @@
  * SIGPROF and those raised by faults. Threads and child processes that your callbacks start there inherit this signal
  * mask, so reset it in them. With `own_loop`, callbacks run with the mask of your thread.
  *
+ * Priority: the replica's threads do not inherit a real-time priority that the program gives to its own threads. They
+ * keep one that the whole process was started with, as by chrt.
+ *
  * Processes: a replica belongs to the process that opened it. In a child made by fork, calls end as NOT_DONE, or
  * GIVEN_UP for dgraft_replica_retry, the status says why, and dgraft_replica_close does nothing. So a program that
  * calls daemon() must open its replica after that. The parent is not affected. */

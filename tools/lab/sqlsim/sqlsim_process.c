@@ -45,8 +45,7 @@ FAKE(ssize_t, getrandom, void *bytes, size_t size, unsigned flags)
     return (ssize_t)size;
 }
 
-FAKE(int, dgraft_thread_create, pthread_t *thread, const pthread_attr_t *attributes, void *(*run)(void *),
-     void *context)
+FAKE(int, dgraft_thread_create, pthread_t *thread, pthread_attr_t *attributes, void *(*run)(void *), void *context)
 {
     (void)attributes;
     *thread = (pthread_t)sqlsim_spawn(world.process, "thread", run, context);
