@@ -1,5 +1,18 @@
-# Keeps dgraft from changing the settings of a project that has it as a folder. Ordinary variables end with the folder;
-# the cache is shared.
+# Keeps dgraft from changing the settings of a project that has it as a folder, and those settings from breaking our
+# build. Ordinary variables end with the folder; the cache is shared.
+
+# The parent's rules for its own code do not apply to ours. Unlike -Wno-error, -w also overrides -Werror=NAME.
+foreach(setting C_CLANG_TIDY C_CPPCHECK C_CPPLINT C_INCLUDE_WHAT_YOU_USE AUTOMOC AUTORCC AUTOUIC
+                LINK_LIBRARIES_ONLY_TARGETS)
+    set(CMAKE_${setting} "")
+endforeach()
+if(NOT DGRAFT_WERROR)
+    add_compile_options(-w)
+endif()
+
+# The parent's include directories may have headers with the names of ours. System directories are searched last.
+get_directory_property(DGRAFT_PARENTS_INCLUDES INCLUDE_DIRECTORIES)
+include_directories(SYSTEM ${DGRAFT_PARENTS_INCLUDES})
 
 # Without a build type, dgraft's own files are still optimized. The parent's flags come later, and win.
 if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)

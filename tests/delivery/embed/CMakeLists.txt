@@ -8,6 +8,19 @@ add_library(PkgConfig::CRYPTO INTERFACE IMPORTED)
 set_target_properties(PkgConfig::CRYPTO PROPERTIES INTERFACE_LINK_LIBRARIES not_for_dgraft)
 set(CRYPTO_LIBRARIES not_for_dgraft CACHE INTERNAL "")
 
+# It has rules for its own code that dgraft's does not meet, and headers with the names of dgraft's.
+if(STRICT)
+    set(CMAKE_UNITY_BUILD ON)
+    set(CMAKE_COMPILE_WARNING_AS_ERROR ON)
+    set(CMAKE_LINK_LIBRARIES_ONLY_TARGETS ON)
+    set(CMAKE_C_CLANG_TIDY false)
+    add_compile_options(-Werror=declaration-after-statement)
+    foreach(name min_max.h dgraft/status.h)
+        file(WRITE "${CMAKE_BINARY_DIR}/include/${name}" "#error this header is the parent's\n")
+    endforeach()
+    include_directories("${CMAKE_BINARY_DIR}/include")
+endif()
+
 # settings(OUT): the cache, except for dgraft's own entries.
 function(settings out)
     get_cmake_property(names CACHE_VARIABLES)
