@@ -3,6 +3,7 @@
 import _thread
 import asyncio
 import atexit
+import ctypes
 import gc
 import os
 import time
@@ -12,7 +13,7 @@ from typing import Any, Generic, Self, TypeVar
 
 from ._caller_calls import await_last_done
 from ._errors import NotDone, OpenError
-from ._threads import Workers, in_thread, may_wait_in_library
+from ._threads import Workers, await_threads, in_thread, may_wait_in_library
 from ._waiting import original
 
 T = TypeVar('T')
@@ -20,16 +21,27 @@ C = TypeVar('C', bound='Connection')
 
 GREENLETS_MAX = 1024
 
+_untrack = ctypes.PYFUNCTYPE(None, ctypes.py_object)(('PyObject_GC_UnTrack', ctypes.pythonapi))
+
+
+def _free(close: Callable[[int], None], handle: int, process: int) -> None:
+    if process == os.getpid():  # at a fork, threads of the parent may have held the handle's locks
+        close(handle)
+
 
 class Connection:
-    """The library's client. Each call refers to this object, so it is freed only after the last one."""
+    """The library's client. Each call refers to this object, so it is freed only after the last one.
+
+    It is hidden from the garbage collector, which runs the finalizers of a cycle first, and only then the destructors
+    and `finally` blocks that may still make calls. So it must not refer to its owner."""
 
     def __init__(self, handle: int, stop: Callable[[int], None], close: Callable[[int], None]) -> None:
         self.handle = handle
         self.stop = stop
         self.process = os.getpid()
+        _untrack(self)
         _connections.add(self)
-        weakref.finalize(self, close, handle).atexit = False  # daemon threads may still begin calls
+        weakref.finalize(self, _free, close, handle, self.process).atexit = False  # daemon threads may begin calls
 
     def is_inherited(self) -> bool:
         return self.process != os.getpid()
@@ -85,11 +97,7 @@ class Connected(Generic[C]):
 
     def _replace(self, new: C | None) -> None:
         old, self._connection = self._connection, new
-        if old is None:
-            return
-        if old.is_inherited():
-            _inherited.append(old)
-        else:
+        if old is not None and not old.is_inherited():
             old.stop(old.handle)
 
     def _current(self) -> C:
@@ -155,13 +163,19 @@ class Reopening(Connected[Connection]):
             lock.release()
 
 
-_inherited: list[Connection] = []  # never freed: threads of the parent may have held their locks
 _connections: weakref.WeakSet[Connection] = weakref.WeakSet()
 _owners: weakref.WeakSet[Connected[Any]] = weakref.WeakSet()
 
 # The first finalizer registers weakref's exit hook, which disables all finalizers. Hooks run in reverse order, so this
 # one lets _close_all come before it.
 weakref.finalize(_owners, int).detach()
+
+
+def _stop_connections() -> None:
+    """An owner that a destructor has saved from the garbage collector is no longer in _owners."""
+    for connection in list(_connections):
+        if not connection.is_inherited():
+            connection.stop(connection.handle)
 
 
 @atexit.register
@@ -171,6 +185,8 @@ def _close_all() -> None:
     A connection's finalizer ends its session, unless a daemon thread still uses it."""
     for owner in list(_owners):
         owner.close()
+    _stop_connections()
     await_last_done()
     if _connections:
         gc.collect()  # the exception of a failed call refers to its connection, in a cycle
+    await_threads()

@@ -7,15 +7,44 @@ KeyboardInterrupt."""
 import _thread
 import ctypes
 import queue
+import sys
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
 from typing import Any, TypeVar
 
-from ._errors import NotDone
+from ._errors import NotDone, OpenError
 from ._waiting import Gate, is_patched, original, this_thread
 
 T = TypeVar('T')
+
+THREAD_NAME = 'dgraft'
+THREAD_MAX_WAIT = 5  # seconds for each thread at the end of a subinterpreter
+
+
+def _in_subinterpreter() -> bool:
+    interpreter = ctypes.PYFUNCTYPE(ctypes.c_void_p)
+    current, main = (interpreter((f'PyInterpreterState_{name}', ctypes.pythonapi)) for name in ('Get', 'Main'))
+    return bool(current() != main())
+
+
+def check_host() -> None:
+    """Raises OpenError where the library's threads cannot run the program's code."""
+    uwsgi = sys.modules.get('uwsgi')
+    if not getattr(uwsgi, 'has_threads', True):
+        raise OpenError('cannot run a member: this uWSGI stops all threads between requests. Set its option '
+                        '`enable-threads`')
+    if _in_subinterpreter():  # ctypes runs every callback in the main one
+        raise OpenError("cannot run a member in a subinterpreter: use Python's main interpreter. With mod_wsgi, set "
+                        '`WSGIApplicationGroup %{GLOBAL}`; with uWSGI, `single-interpreter`')
+
+
+def await_threads() -> None:
+    """For the exit: a subinterpreter that ends while it has threads aborts the process."""
+    if _in_subinterpreter():
+        for thread in threading.enumerate():
+            if thread.name == THREAD_NAME:
+                thread.join(THREAD_MAX_WAIT)
 
 
 def calls_back() -> bool:
@@ -42,6 +71,8 @@ def check_may_wait() -> None:
 
 
 def may_wait_in_library() -> bool:
+    if sys.is_finalizing():  # a destructor calls, and no other thread can run Python any more
+        return True
     return not is_patched() and threading.current_thread() is not threading.main_thread()
 
 
@@ -98,11 +129,13 @@ def new_queue() -> 'queue.SimpleQueue[Any]':
 
 
 def _start_thread(run: Callable[..., object], *arguments: object) -> None:
+    if sys.is_finalizing():  # Python 3.11 would wait for the thread for ever
+        raise NotDone('the process is exiting')
     try:
         if is_patched():
             original(_thread, 'start_new_thread')(run, arguments)
         else:
-            threading.Thread(target=run, args=arguments, name='dgraft', daemon=True).start()
+            threading.Thread(target=run, args=arguments, name=THREAD_NAME, daemon=True).start()
     except RuntimeError as error:
         raise NotDone(f'cannot start a thread ({error}): try again, or raise the limit on tasks') from None
 
