@@ -280,6 +280,23 @@ tests:
         exp_samples:
           - {labels: '{alertname="DgraftHistoryShort"}', value: 1}
 
+  - name: the store of node 1 refuses writes because it is full, and that of node 2 for another reason
+    interval: 1m
+    input_series:
+      - {series: 'dgraft_info{node="1",cluster="demo"}', values: 1x3}
+      - {series: 'dgraft_store_bytes{node="1"}', values: 99500000x3}
+      - {series: 'dgraft_store_max_bytes{node="1"}', values: 100000000x3}
+      - {series: 'dgraft_store_refusals_total{node="1",kind="full"}', values: 0+1x3}
+      - {series: 'dgraft_info{node="2",cluster="demo"}', values: 1x3}
+      - {series: 'dgraft_store_bytes{node="2"}', values: 99500000x3}
+      - {series: 'dgraft_store_max_bytes{node="2"}', values: 100000000x3}
+      - {series: 'dgraft_store_refusals_total{node="2",kind="other"}', values: 0+1x3}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 3m
+        exp_samples:
+          - {labels: '{alertname="DgraftStoreFull",node="1"}', value: 1}
+
   - name: the remedy for a full store names the limit that binds
     interval: 1m
     input_series:
@@ -300,3 +317,42 @@ tests:
           - exp_labels: {severity: warning, cluster: demo, node: "2"}
             exp_annotations:
               summary: "Cluster demo: the store of node 2 is nearly full. Raise --store-mib, or delete keys."
+
+  - name: a target label does not replace the member's id or the cluster's name
+    interval: 1m
+    input_series:
+      - {series: 'dgraft_info{node="h",cluster="eu",exported_node="1",exported_cluster="demo"}', values: 1x7}
+      - {series: 'dgraft_store_bytes{node="h",cluster="eu",exported_node="1"}', values: 90000000x7}
+      - {series: 'dgraft_store_max_bytes{node="h",cluster="eu",exported_node="1"}', values: 100000000x7}
+      - {series: 'dgraft_store_limit_info{node="h",exported_node="1",limit="x",exported_limit="volume"}', values: 1x7}
+    alert_rule_test:
+      - alertname: DgraftStoreNearlyFull
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: demo, node: h, exported_node: "1", limit: volume}
+            exp_annotations:
+              summary: "Cluster demo: the store of node 1 is nearly full. Enlarge the volumes, or delete keys."
+
+  - name: a restore renames the cluster; then a node and the monitor stop, and later the other node
+    interval: 1m
+    input_series:
+      - {series: 'up{job="j",instance="a"}', values: 1x9 0x20}
+      - {series: 'dgraft_info{job="j",instance="a",node="1",cluster="old"}', values: 1x4 stale}
+      - {series: 'dgraft_info{job="j",instance="a",node="1",cluster="new"}', values: _x5 1x4 stale}
+      - {series: 'up{job="j",instance="b"}', values: 1x19 0x10}
+      - {series: 'dgraft_info{job="j",instance="b",node="2",cluster="old"}', values: 1x4 stale}
+      - {series: 'dgraft_info{job="j",instance="b",node="2",cluster="new"}', values: _x5 1x14 stale}
+      - {series: 'dgraft_leader{job="j",instance="b",node="2"}', values: 2x19 stale}
+      - {series: 'up{job="m",instance="c"}', values: 1x9 0x20}
+      - {series: 'dgraft_cluster_info{job="m",instance="c",cluster="old"}', values: 1x4 stale}
+      - {series: 'dgraft_cluster_info{job="m",instance="c",cluster="new"}', values: _x5 1x4 stale}
+    promql_expr_test:
+      - expr: &by_cluster count by (alertname, cluster) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="DgraftNoMetrics",cluster="new"}', value: 2}
+      - expr: *by_cluster
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="DgraftNoMetrics",cluster="new"}', value: 3}
+          - {labels: '{alertname="DgraftWritesStopped",cluster="new"}', value: 1}
