@@ -42,6 +42,10 @@ dgraft_add_test(system/relays SCRIPT TIER ci COMMAND tests/system/callers/relays
     NEEDS dgraft_shared raftd raftctl PROPERTIES COST 15)
 dgraft_add_script(network/keys ci 5 ${if_permitted} ${namespaces} -- tests/system/network/run --build ${build}
     no_key_listens_only_on_loopback no_key_sends_to_no_peer no_key_asks_no_server NEEDS raftd raftctl)
+if(DGRAFT_BUS)
+    dgraft_add_script(network/family ci 1 ${if_permitted} --net -- tests/system/network/family.sh ${raftctl} ${raftd}
+        NEEDS raftd raftctl)
+endif()
 dgraft_add_script(compat ci 200 tests/delivery/compat/run --build ${build}
     NEEDS ${installed} PROPERTIES PROCESSORS 2 TIMEOUT ${DGRAFT_LONG_HANG_SECONDS})
 

@@ -20,6 +20,8 @@
 #include "library_thread.h"
 #include "time_units.h"
 
+#include <dgraft/advice.h>
+#include <netdb.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -32,6 +34,9 @@
 #define DIALED_MAX       (2u * DGRAFT_NODE_ID_MAX)
 #define CLOSE_LIMIT_S    2
 #define HANG_UP_PAUSE_NS NS_PER_MS
+
+/* nng passes even a numeric host to getaddrinfo with AI_ADDRCONFIG, which does not count loopback addresses. */
+#define LACKS_FAMILY (NNG_ESYSERR + EAI_ADDRFAMILY)
 
 /* In polls, as in dgraft_nng_peer_redial_if_silent. Connecting takes a few round trips, and perhaps a packet is
  * repeated. An answer may take longer if a large message is in flight over a slow network, so the wait doubles each
@@ -136,6 +141,25 @@ int dgraft_nng_receive_unqueued(nng_socket socket)
     return nng_socket_set_int(socket, NNG_OPT_RECVBUF, 0);
 }
 
+/* Says why nng cannot listen on `url`, whose host is numeric. */
+static void explain_listen_error(int error, const char *url, char *why, size_t why_bytes)
+{
+    if (error == NNG_EADDRINUSE) {
+        (void)snprintf(why, why_bytes, "%.80s is in use by another program: find out which one, or listen elsewhere",
+                       url);
+    } else if (error == LACKS_FAMILY) {
+        (void)snprintf(why, why_bytes,
+                       "cannot listen on %.80s: nng refuses %s on a host that has it only on loopback. Use another "
+                       "address of this host, or %s on all nodes",
+                       url, strchr(url, '[') != NULL ? "IPv6" : "IPv4",
+                       dgraft_advice("DGRAFT_CARRIER_UDP", "--carrier udp"));
+    } else if (error == NNG_EADDRINVAL && strstr(url, ":///") == NULL) {
+        (void)snprintf(why, why_bytes, "cannot listen on %.80s: this host does not have that address", url);
+    } else {
+        (void)snprintf(why, why_bytes, "cannot listen on %.80s: %s", url, dgraft_nng_error_text(error));
+    }
+}
+
 enum dgraft_status dgraft_nng_listen(nng_socket socket, const char *url, const struct dgraft_nng_tls *tls,
                                      nng_listener *out, char *why, size_t why_bytes)
 {
@@ -147,11 +171,8 @@ enum dgraft_status dgraft_nng_listen(nng_socket socket, const char *url, const s
         (void)nng_listener_set_bool(*out, NNG_OPT_TCP_KEEPALIVE, true); /* ipc has no such option */
         error = nng_listener_start(*out, 0);
     }
-    if (error == NNG_EADDRINUSE) {
-        (void)snprintf(why, why_bytes, "%.80s is in use by another program: find out which one, or listen elsewhere",
-                       url);
-    } else if (error != 0) {
-        (void)snprintf(why, why_bytes, "cannot listen on %.80s: %s", url, dgraft_nng_error_text(error));
+    if (error != 0) {
+        explain_listen_error(error, url, why, why_bytes);
     }
     return error != 0 ? dgraft_nng_status(error) : DGRAFT_OK;
 }

@@ -281,7 +281,7 @@ Test(bus, says_what_is_wrong_with_an_address)
                  {"ipc://", "ipc:///PATH"},
                  {"ipc:///12345678901234567890123456789012345678901234567890123456789012345678901234567890", "at most"},
                  {"ipc:///no/such/folder/socket", "cannot listen"},
-                 {"192.0.2.1:7001", "cannot listen"},
+                 {"192.0.2.1:7001", "host"},
                  {"[fe80::1%lo]:7001", "link-local"}};
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct dgraft_transport *transport = NULL;
