@@ -211,6 +211,11 @@ static int run(const struct command *command, int argc, char **argv, int at)
     return finish(command->run(argc - 1, argv + 1), command->output);
 }
 
+static bool is_help_option(const char *word)
+{
+    return strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0 || strcmp(word, "-?") == 0;
+}
+
 /* Handles the word that stands where a command's name should; NULL: there is no such word. */
 static int run_without_command(const char *word)
 {
@@ -221,7 +226,7 @@ static int run_without_command(const char *word)
         (void)fputs("raftctl: which command? `raftctl --help` lists them\n", stderr);
         return CLI_EXIT_MISUSE;
     }
-    if (strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0 || strcmp(word, "-?") == 0) {
+    if (is_help_option(word)) {
         print_help(stdout);
         return finish(EXIT_SUCCESS, PRINTS);
     }
@@ -266,9 +271,8 @@ int main(int argc, char **argv)
         return run(command, argc, argv, at);
     }
 
-    const int code = run_without_command(at < argc ? argv[at] : NULL);
-    if (argc > 2 && argv[1] == help && argv[2][0] != '-' && strcasecmp(argv[2], "help") != 0) {
-        (void)run_without_command(argv[2]); /* says why `help WORD` printed the general help */
+    if (argc > 2 && is_help_option(argv[1]) && argv[2][0] != '-' && strcasecmp(argv[2], "help") != 0) {
+        at = 2; /* the help is wanted for a command that does not exist */
     }
-    return code;
+    return run_without_command(at < argc ? argv[at] : NULL);
 }

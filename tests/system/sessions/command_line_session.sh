@@ -29,12 +29,14 @@ for words in 'member add --help' 'help member add' 'member help add' '-s list me
 done
 expect 0 "$raftctl" key new help
 [ -s help ] || die 'a file cannot be called help'
-expect 0 "$raftctl" help key nwe
+expect 2 "$raftctl" --help stauts
+says err 'mean .status'
+expect 2 "$raftctl" help key nwe
 says err 'mean .new'
 for hint in 'export:list --json' 'import:load --json' 'SET:put'; do
     expect 2 "$raftctl" --servers "$(at 1)" "${hint%:*}" key
     says err "mean .${hint#*:}"
-    expect 0 "$raftctl" help "${hint%:*}"
+    expect 2 "$raftctl" help "${hint%:*}"
     says err "mean .${hint#*:}"
 done
 

@@ -5,8 +5,10 @@
 #include "cli_escape.h"
 #include "cli_nearest.h"
 #include "cli_parse.h"
+#include "cli_value.h"
 
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum { OPTIONS_MAX = 8, SUBCOMMANDS_MAX = 16 };
@@ -62,6 +64,7 @@ void cli_subcommand_parse(const struct argp *argp, const struct cli_subcommand *
         (void)fprintf(stderr, "%s: there is no command '%s'%s\n", argv[0],
                       cli_escape_text(topic, escaped, sizeof escaped),
                       cli_nearest(topic, names, SUBCOMMANDS_MAX, "", nearest));
+        exit(CLI_EXIT_MISUSE);
     }
     if (option != NULL) {
         print_help(argp, argv[0], option, input);
