@@ -82,10 +82,12 @@ says out 'such a member already'
 expect 0 "$raftctl" member add "3=$(at 3)" --learner
 expect 0 "$raftctl" member demote 3
 healthy # a learner that stays one is not waited for
+until_says '^   3 .* learner ' "$raftctl" status
 until_fails 'learner already' "$raftctl" member add "3=$(at 3)"
 until_fails 'voter already' "$raftctl" member add "2=$(at 2)" --learner
 suspend_processes "${pids[3]}"
 until_says '^   3 .*unreachable' "$raftctl" member list
+expect 0 "$raftctl" status --wait --voters --timeout 10
 until_fails 'not come further for 2 seconds' "$raftctl" member promote 3 --timeout 2
 says err 'catching up'
 says err 'does not reach it'

@@ -21,10 +21,11 @@ void row(const char *server, const char *json)
 
 static void forget(struct status_view *old)
 {
-    for (unsigned i = 0; i < old->count; i++) {
+    for (unsigned i = 0; i < old->count + old->hidden_count; i++) {
         json_decref(old->rows[i].json);
     }
-    old->count = 0;
+    old->count = old->hidden_count = 0;
+    old->ignored = 0;
 }
 
 void reset(void)

@@ -12,6 +12,7 @@ struct status_polls {
     struct client_request asks[CLIENT_SERVERS_MAX];
     dgraft_time_ns answer_ns; /* how long a server may take to answer; 0: the client's timeout */
     dgraft_time_ns end_ns;    /* with answer_ns: when to stop asking, on dgraft_client_clock */
+    bool ignores_learners;    /* set by the caller */
 };
 
 /* Judges one node, or the cluster if `node` is 0. Polls again for up to three seconds while the judgement is not

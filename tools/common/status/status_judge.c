@@ -274,6 +274,11 @@ static bool is_outnumbered(const struct status_view *view)
     return lead < 0;
 }
 
+static bool is_ignored(const struct status_judgement *judged, const json_t *member)
+{
+    return (judged->ignored & status_set_of_node(status_number(member, "id"))) != 0;
+}
+
 void status_judge(const struct status_view *first, const struct status_view *now, struct status_judgement *out)
 {
     struct status_check check = {.first = first, .now = now, .out = out};
@@ -282,6 +287,7 @@ void status_judge(const struct status_view *first, const struct status_view *now
 
     memset(out, 0, sizeof(*out));
     out->by_tcp = now->by_tcp;
+    out->ignored = now->ignored;
     status_check_note_refusals(&check);
     out->best = status_view_best(now);
     const struct status_row *foreign = first_foreign(now);
@@ -311,7 +317,9 @@ void status_judge(const struct status_view *first, const struct status_view *now
     out->count = out->led ? 0 : 1;
     json_array_foreach(json_object_get(out->best->json, "members"), index, member)
     {
-        status_judge_member(&check, member);
+        if (!is_ignored(out, member)) {
+            status_judge_member(&check, member);
+        }
     }
 
     if (out->led) {
@@ -359,7 +367,7 @@ bool status_members_are_changing(const struct status_judgement *judged)
     const struct status_row *leader = judged->best;
     json_array_foreach(json_object_get(leader->json, "members"), index, member)
     {
-        if (status_flag(member, "promote")) {
+        if (status_flag(member, "promote") && !is_ignored(judged, member)) {
             return true;
         }
     }

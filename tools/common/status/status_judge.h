@@ -209,6 +209,7 @@ struct status_judgement {
     bool by_tcp;                   /* as in the view */
     bool refused;                  /* some server runs, but its program does not answer raftctl */
     uint64_t refusing;             /* those among them that are known as members: bit N - 1 for node N */
+    dgraft_node_set ignored;       /* as in the view */
     const struct status_row *best; /* the leader, or the best-informed server; NULL: none answers */
     unsigned members;
     unsigned reachable;
@@ -232,7 +233,8 @@ bool status_is_only_missed(const struct status_cause *cause);
 bool status_is_stable(const struct status_judgement *before, const struct status_judgement *now);
 
 /* Returns whether the judged cluster has a promotion ahead, or a change of its members that is not committed. It may be
- * healthy, but does not tolerate the faults yet that its list of members suggests. False if one node was judged. */
+ * healthy, but does not tolerate the faults yet that its list of members suggests. False if one node was judged.
+ * The promotion of an ignored learner does not count. */
 bool status_members_are_changing(const struct status_judgement *judged);
 
 /* Return the name and the severity of a kind. */

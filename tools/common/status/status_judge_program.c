@@ -70,8 +70,8 @@ static void judge_difference(struct status_check *check, enum status_cause_kind 
     }
 
     if (minority != 0) {
-        cause.nodes = minority;
-        cause.node = dgraft_node_set_first(minority);
+        cause.nodes = minority & ~check->out->ignored;
+        cause.node = dgraft_node_set_first(cause.nodes);
     }
     if (cause.nodes != 0) {
         status_check_add(check, cause);

@@ -18,12 +18,13 @@
 #define VERDICT_BYTES 8192u
 #define WAIT_SECONDS  60
 
-enum { OPTION_SLOW = 0x200 };
+enum { OPTION_SLOW = 0x200, OPTION_VOTERS };
 
 struct arguments {
     struct client_options client;
     bool json;
     bool waits;
+    bool ignores_learners;
     bool measures;       /* --slow */
     dgraft_node_id node; /* 0: judge the cluster */
 };
@@ -32,6 +33,7 @@ static const struct argp_option options[] = {
     {"json", 'j', NULL, 0, "Print the verdict and each server's full status as JSON", 0},
     {"node", 'n', "N", 0, "Check only this node: it must have caught up, and be in contact with a leader", 0},
     {"slow", OPTION_SLOW, NULL, 0, "Measure for five seconds, and name the member and the stage that take the time", 0},
+    {"voters", OPTION_VOTERS, NULL, 0, "Ignore learners, also those that are to become voters", 0},
     {"wait", 'w', NULL, 0,
      "Wait until the node is healthy, or the cluster is and its new voters vote, at most for --timeout (default: 60s)",
      0},
@@ -54,12 +56,18 @@ static error_t parse(int key, char *argument, struct argp_state *state)
     case OPTION_SLOW:
         arguments->measures = true;
         return 0;
+    case OPTION_VOTERS:
+        arguments->ignores_learners = true;
+        return 0;
     case ARGP_KEY_INIT:
         state->child_inputs[0] = &arguments->client;
         return 0;
     case ARGP_KEY_END:
         if (arguments->measures && arguments->node != 0) {
             argp_error(state, "--slow compares all members, so it does not go with --node");
+        }
+        if (arguments->ignores_learners && (arguments->measures || arguments->node != 0)) {
+            argp_error(state, "--voters judges the cluster by its voters, so it does not go with --node or --slow");
         }
         return 0;
     case ARGP_KEY_ARG:
@@ -183,6 +191,7 @@ int command_status(int argc, char **argv)
     char verdict[VERDICT_BYTES];
     int exit_code = EXIT_SUCCESS;
     cli_parse(&command_status_argp, argc, argv, &arguments);
+    polls.ignores_learners = arguments.ignores_learners;
     const bool has_timeout = arguments.client.timeout_seconds > 0;
     if (!has_timeout) {
         arguments.client.timeout_seconds = arguments.waits ? WAIT_SECONDS : 1;
