@@ -1,6 +1,8 @@
 /* Makes any bytes safe to print on a terminal, or to put into JSON (admin_escape.h). */
 #include "admin_escape.h"
 
+#include "utf8.h"
+
 #include <assert.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -23,31 +25,11 @@ static bool is_unseen(uint32_t code)
     return code >= 0xe0000;
 }
 
-/* Returns the length in bytes of the UTF-8 character that begins here; 0 if it is ASCII or invalid. */
-static size_t decode_character(const uint8_t *from, size_t left, uint32_t *character)
-{
-    static const uint32_t min[] = {0, 0, 0x80, 0x800, 0x10000};
-    const size_t length = from[0] >= 0xf0 ? 4 : from[0] >= 0xe0 ? 3 : 2;
-    uint32_t code = from[0] & (0x7fu >> length);
-    if (from[0] < 0xc2 || from[0] > 0xf4 || length > left) {
-        return 0;
-    }
-
-    for (size_t i = 1; i < length; i++) {
-        if ((from[i] & 0xc0) != 0x80) {
-            return 0;
-        }
-        code = code << 6 | (from[i] & 0x3fu);
-    }
-    *character = code;
-    return code < min[length] || code > 0x10ffff || (code >= 0xd800 && code <= 0xdfff) ? 0 : length;
-}
-
 size_t dgraft_escape_visible_bytes(const void *bytes, size_t size)
 {
     uint32_t code = 0;
-    const size_t length = decode_character(bytes, size, &code);
-    return is_unseen(code) ? 0 : length;
+    const size_t length = dgraft_utf8_decode(bytes, size, &code);
+    return length == 1 || is_unseen(code) ? 0 : length;
 }
 
 /* Writes the text for one byte (at most 4 characters, not terminated) and returns its length. */
@@ -108,8 +90,8 @@ char *dgraft_escape(const void *bytes, size_t size, char *text, size_t text_byte
 size_t dgraft_escape_json_character(const void *bytes, size_t size, char piece[DGRAFT_ESCAPE_PIECE_BYTES])
 {
     const uint8_t *from = bytes;
-    uint32_t code = from[0];
-    const size_t length = from[0] < 0x80 ? 1 : decode_character(from, size, &code);
+    uint32_t code = 0;
+    const size_t length = dgraft_utf8_decode(from, size, &code);
     if (length == 0) {
         (void)snprintf(piece, DGRAFT_ESCAPE_PIECE_BYTES, "\\\\x%02x", from[0]);
         return 1;

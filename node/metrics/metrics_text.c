@@ -5,6 +5,7 @@
 #include "c_locale.h"
 #include "health_cause.h"
 #include "time_units.h"
+#include "utf8.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -36,26 +37,13 @@ static void put_seconds(struct writer *out, uint64_t ns)
     put(out, "%s", dgraft_seconds_text(ns, text));
 }
 
-/* Returns the length of the UTF-8 sequence that begins here; 0 if it is invalid. */
-static int utf8_length(const unsigned char *at)
-{
-    const int length = *at < 0x80 ? 1 : *at < 0xc2 ? 0 : *at < 0xe0 ? 2 : *at < 0xf0 ? 3 : *at < 0xf5 ? 4 : 0;
-    const unsigned min = *at == 0xe0 ? 0xa0 : *at == 0xf0 ? 0x90 : 0x80;
-    const unsigned max = *at == 0xed ? 0x9f : *at == 0xf4 ? 0x8f : 0xbf;
-    for (int i = 1; i < length; i++) {
-        if (at[i] < (i == 1 ? min : 0x80) || at[i] > (i == 1 ? max : 0xbf)) {
-            return 0;
-        }
-    }
-    return length;
-}
-
 /* Prometheus rejects the whole text if a label is not valid UTF-8, so such bytes become U+FFFD. So do control
  * characters, which the format cannot escape. */
 static void put_label_value(struct writer *out, const char *value)
 {
     for (const unsigned char *at = (const unsigned char *)value; *at != 0;) {
-        const int length = utf8_length(at);
+        uint32_t character;
+        const int length = (int)dgraft_utf8_decode(at, strnlen((const char *)at, UTF8_BYTES_MAX), &character);
         if (*at == '"' || *at == '\\' || *at == '\n') {
             put(out, "\\%c", *at == '\n' ? 'n' : *at);
         } else if (length == 0 || *at < ' ' || *at == 0x7f) {
