@@ -91,15 +91,15 @@ static bool is_blank(char letter)
     return letter == ' ' || letter == '\t' || letter == '\r' || letter == '\n';
 }
 
-/* Leaves of a file what can be seen, in place; returns how many bytes that are. */
+/* Removes outer white space in place, and the bytes that an encoding adds to ASCII: zeros and byte order marks. A key
+ * has none of them, so the encoding need not be known. Returns the new length. */
 static size_t strip(char *text, size_t size)
 {
-    const bool wide = size >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0);
-    const size_t mark = wide ? 2 : size >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+    static const char added[] = {'\0', '\xff', '\xfe', '\xef', '\xbb', '\xbf'};
     size_t kept = 0;
 
-    for (size_t i = mark; i < size; i++) {
-        if (text[i] != '\0' || !wide) {
+    for (size_t i = 0; i < size; i++) {
+        if (memchr(added, text[i], sizeof added) == NULL) {
             text[kept++] = text[i];
         }
     }

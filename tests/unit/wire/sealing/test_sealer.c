@@ -293,8 +293,13 @@ Test(key_files, that_are_none_are_refused)
 /* What editors and secret stores do to a line of text changes no key. */
 Test(key_files, are_read_as_they_are_delivered)
 {
-    static const char *const around[][2] = {{"", ""},    {"", "\n\n"}, {"", "\r\n"},
-                                            {"", " \n"}, {"\n", "\n"}, {"\xef\xbb\xbf", "\n"}};
+    static const char *const around[][2] = {{"", ""},
+                                            {"", "\n\n"},
+                                            {"", "\r\n"},
+                                            {"", " \n"},
+                                            {"\n", "\n"},
+                                            {"\xef\xbb\xbf", "\n"},
+                                            {"\xef\xbb\xbf", "\n\xef\xbb\xbf"}};
     const struct dgraft_key expected = cluster_key(0);
     struct dgraft_key got;
     char line[256];
