@@ -138,6 +138,10 @@ const char *cli_setting_parse(const struct cli_line *line, struct cli_setting *o
     struct cursor cursor = {line->characters, line->characters + line->length};
     out->name[0] = out->value[0] = '\0';
     out->has_value = false;
+    if (line->fault != NULL) {
+        return line->fault;
+    }
+
     skip_spaces(&cursor);
     const char *wrong = is_done(cursor) ? NULL : take_setting(&cursor, out);
     const char *invalid = check_characters(line, cursor.at);

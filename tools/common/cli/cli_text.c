@@ -1,97 +1,132 @@
-/* Reads text files (cli_text.h). It does not use iconv, which needs modules for UTF-16 that small systems lack. */
+/* Reads text files (cli_text.h). All text becomes UTF-8 in `refill`, a buffer at a time. */
 #include "cli_text.h"
 
+#include "c_locale.h"
+#include "min_max.h"
+#include "utf8.h"
+
+#include <errno.h>
+#include <iconv.h>
 #include <string.h>
 
-#define BYTE_ORDER_MARK 0xfeffu
-
-static bool is_surrogate(uint32_t character)
+static void read_raw(struct cli_text *text)
 {
-    return character >= 0xd800 && character <= 0xdfff;
-}
-
-static uint32_t take_utf8(struct cli_text *text)
-{
-    static const uint32_t least[] = {0, 0x80, 0x800, 0x10000};
-    const uint32_t first = *text->at++;
-    if (first < 0x80) {
-        return first;
-    }
-    if (first < 0xc0 || first >= 0xf8) {
-        return CLI_TEXT_INVALID;
-    }
-
-    const unsigned more = first < 0xe0 ? 1 : first < 0xf0 ? 2 : 3;
-    uint32_t character = first & (0x3fu >> more);
-    for (unsigned i = 0; i < more; i++) {
-        if (text->at == text->end || (*text->at & 0xc0) != 0x80) {
-            return CLI_TEXT_INVALID;
+    char *into = text->raw + text->raw_bytes;
+    const size_t room = sizeof text->raw - text->raw_bytes;
+    if (text->stream != NULL) {
+        text->raw_bytes += feof(text->stream) == 0 ? fread(into, 1, room, text->stream) : 0;
+        if (ferror(text->stream) != 0 && text->fault == NULL) {
+            text->fault = dgraft_errno_text(errno);
         }
-        character = character << 6 | (*text->at++ & 0x3fu);
+    } else if (text->memory_bytes > 0) {
+        const size_t size = dgraft_min_size(room, text->memory_bytes);
+        memcpy(into, text->memory, size);
+        text->raw_bytes += size;
+        text->memory += size;
+        text->memory_bytes -= size;
     }
-    return character < least[more] || character > 0x10ffff || is_surrogate(character) ? CLI_TEXT_INVALID : character;
 }
 
-/* Returns the next 16 bits, without taking them. */
-static uint32_t peek_utf16(const struct cli_text *text)
+/* Appends the raw bytes to the UTF-8. Returns how many remain: those from an invalid or incomplete character on. */
+static size_t convert_raw(struct cli_text *text)
 {
-    if (text->end - text->at < 2) {
-        return CLI_TEXT_INVALID;
+    char *from = text->raw;
+    char *into = (char *)text->utf8 + text->utf8_bytes;
+    size_t left = text->raw_bytes;
+    size_t room = sizeof text->utf8 - text->utf8_bytes;
+    if (text->encoding == NULL) {
+        memcpy(into, from, left);
+        text->utf8_bytes += left;
+        return 0;
     }
-    const unsigned high = text->encoding == CLI_UTF16_BIG ? 0 : 1;
-    return (uint32_t)text->at[high] << 8 | text->at[1 - high];
+
+    iconv_t converter = iconv_open("UTF-8", text->encoding);
+    if ((intptr_t)converter == -1) {
+        text->fault = "the file is in UTF-16, and the C library cannot load its converter; save the file in UTF-8";
+        return 0;
+    }
+    (void)iconv(converter, &from, &left, &into, &room);
+    (void)iconv_close(converter);
+    text->utf8_bytes = sizeof text->utf8 - room;
+
+    /* More input would not complete the first character, so it is invalid. A comment may have such. */
+    if (from == text->raw) {
+        text->utf8[text->utf8_bytes++] = CLI_TEXT_INVALID_BYTE;
+        left -= dgraft_min_size(left, 2);
+    }
+    return left;
 }
 
-static uint32_t take_utf16(struct cli_text *text)
+/* Makes a whole character available, unless the text ends before. Returns the number of available bytes. */
+static size_t refill(struct cli_text *text)
 {
-    const uint32_t first = peek_utf16(text);
-    text->at += text->end - text->at < 2 ? 1 : 2;
-    if (!is_surrogate(first)) {
-        return first;
+    while (text->utf8_bytes - text->utf8_at < UTF8_BYTES_MAX && text->fault == NULL) {
+        read_raw(text);
+        if (text->raw_bytes == 0) {
+            break;
+        }
+
+        text->utf8_bytes -= text->utf8_at;
+        memmove(text->utf8, text->utf8 + text->utf8_at, text->utf8_bytes);
+        text->utf8_at = 0;
+
+        const size_t left = convert_raw(text);
+        memmove(text->raw, text->raw + text->raw_bytes - left, left);
+        text->raw_bytes = left;
     }
-    const uint32_t second = peek_utf16(text);
-    if (first >= 0xdc00 || !is_surrogate(second) || second < 0xdc00) {
-        return CLI_TEXT_INVALID;
-    }
-    text->at += 2;
-    return 0x10000 + ((first - 0xd800) << 10) + (second - 0xdc00);
+    return text->utf8_bytes - text->utf8_at;
 }
 
-static uint32_t take(struct cli_text *text)
+static void skip(struct cli_text *text, const char *character)
 {
-    return text->encoding == CLI_UTF8 ? take_utf8(text) : take_utf16(text);
+    const size_t size = strlen(character);
+    if (refill(text) >= size && memcmp(text->utf8 + text->utf8_at, character, size) == 0) {
+        text->utf8_at += size;
+    }
 }
 
-static void skip(struct cli_text *text, uint32_t character)
+/* Without a byte order mark, UTF-16 shows in the zero half of its first character. */
+static void begin_text(struct cli_text *text)
 {
-    struct cli_text after = *text;
-    if (after.at < after.end && take(&after) == character) {
-        *text = after;
+    read_raw(text);
+    if (text->raw_bytes >= 2 && (memcmp(text->raw, "\xff\xfe", 2) == 0 || text->raw[1] == 0)) {
+        text->encoding = "UTF-16LE"; /* as Windows PowerShell redirects output */
+    } else if (text->raw_bytes >= 2 && (memcmp(text->raw, "\xfe\xff", 2) == 0 || text->raw[0] == 0)) {
+        text->encoding = "UTF-16BE";
     }
+    skip(text, "\xef\xbb\xbf");
 }
 
 struct cli_text cli_text_open(const uint8_t *bytes, size_t size)
 {
-    struct cli_text text = {.at = bytes, .end = bytes + size, .encoding = CLI_UTF8};
-    /* Without a mark, UTF-16 shows in the zero half of its first character. */
-    if (size >= 2 && (memcmp(bytes, "\xff\xfe", 2) == 0 || bytes[1] == 0)) {
-        text.encoding = CLI_UTF16_LITTLE;
-    } else if (size >= 2 && (memcmp(bytes, "\xfe\xff", 2) == 0 || bytes[0] == 0)) {
-        text.encoding = CLI_UTF16_BIG;
-    }
-    skip(&text, BYTE_ORDER_MARK);
+    struct cli_text text = {.memory = bytes, .memory_bytes = size};
+    begin_text(&text);
     return text;
+}
+
+struct cli_text cli_text_open_stream(FILE *stream)
+{
+    struct cli_text text = {.stream = stream};
+    begin_text(&text);
+    return text;
+}
+
+int cli_text_byte(struct cli_text *text)
+{
+    return text->utf8_at < text->utf8_bytes || refill(text) > 0 ? text->utf8[text->utf8_at++] : EOF;
 }
 
 bool cli_text_line(struct cli_text *text, struct cli_line *line)
 {
-    const bool any = text->at < text->end;
+    const bool any = refill(text) > 0;
     line->length = 0;
     line->too_long = false;
-    while (text->at < text->end) {
-        const uint32_t character = take(text);
+    for (size_t size; (size = refill(text)) > 0;) {
+        uint32_t character = CLI_TEXT_INVALID;
+        const size_t length = dgraft_utf8_decode(text->utf8 + text->utf8_at, size, &character);
+        text->utf8_at += length > 0 ? length : 1;
         if (character == '\r') {
-            skip(text, '\n');
+            skip(text, "\n");
         }
         if (character == '\r' || character == '\n') {
             break;
@@ -102,7 +137,13 @@ bool cli_text_line(struct cli_text *text, struct cli_line *line)
             line->too_long = true;
         }
     }
-    return any;
+
+    /* A fault is reported in one line, after which the text ends. */
+    line->fault = text->fault;
+    if (text->fault != NULL) {
+        *text = (struct cli_text){.fault = NULL};
+    }
+    return any || line->fault != NULL;
 }
 
 size_t cli_text_encode(uint32_t character, char *out)

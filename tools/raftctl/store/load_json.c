@@ -2,14 +2,11 @@
  * after the object, and the lines can be counted. */
 #include "load_json.h"
 
-#include <errno.h>
 #include <jansson.h>
 #include <kv_protocol.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
-
-enum { INVALID = 0xff /* never part of UTF-8 */ };
 
 /* A key or a value, as it stands in an object. */
 struct field {
@@ -29,59 +26,12 @@ __attribute__((format(printf, 2, 3))) static bool refuse(struct load_json *json,
 
 void load_json_begin(struct load_json *json, FILE *stream)
 {
-    const int first = getc(stream);
-    const int second = first != EOF ? getc(stream) : EOF;
-    *json = (struct load_json){.stream = stream, .encoding = LOAD_JSON_UTF8, .ahead = {first, second}};
-    if ((first == 0xff && second == 0xfe) || (first > 0 && second == 0)) {
-        json->encoding = LOAD_JSON_UTF16_LE; /* as Windows PowerShell redirects output */
-    } else if ((first == 0xfe && second == 0xff) || (first == 0 && second > 0)) {
-        json->encoding = LOAD_JSON_UTF16_BE;
-    }
-}
-
-static int read_byte(struct load_json *json)
-{
-    return json->ahead_at < 2 ? json->ahead[json->ahead_at++] : getc_unlocked(json->stream);
-}
-
-/* Returns a UTF-16 code unit, or EOF. Half of one is returned as a lone surrogate. */
-static int32_t read_unit(struct load_json *json)
-{
-    const int first = read_byte(json);
-    const int second = first != EOF ? read_byte(json) : EOF;
-    if (second == EOF) {
-        return first == EOF ? EOF : 0xdc00;
-    }
-    return json->encoding == LOAD_JSON_UTF16_LE ? second << 8 | first : first << 8 | second;
-}
-
-/* Returns the next byte of UTF-16 text that is converted to UTF-8. */
-static int convert_byte(struct load_json *json)
-{
-    static const int leads[] = {0, 0xc0, 0xe0, 0xf0};
-    if (json->decoded_count > 0) {
-        return json->decoded[--json->decoded_count];
-    }
-
-    int32_t code = read_unit(json);
-    if (code >= 0xd800 && code < 0xe000) {
-        const int32_t low = code < 0xdc00 ? read_unit(json) : 0;
-        if (low < 0xdc00 || low >= 0xe000) {
-            return INVALID;
-        }
-        code = 0x10000 + ((code - 0xd800) << 10) + (low - 0xdc00);
-    }
-
-    const unsigned more = (code >= 0x80 ? 1u : 0u) + (code >= 0x800 ? 1u : 0u) + (code >= 0x10000 ? 1u : 0u);
-    for (; json->decoded_count < more; code >>= 6) {
-        json->decoded[json->decoded_count++] = (uint8_t)(0x80 | (code & 0x3f));
-    }
-    return leads[more] | code;
+    *json = (struct load_json){.text = cli_text_open_stream(stream)};
 }
 
 static int next_byte(struct load_json *json)
 {
-    const int byte = json->encoding == LOAD_JSON_UTF8 ? read_byte(json) : convert_byte(json);
+    const int byte = cli_text_byte(&json->text);
     json->line_ends += byte == '\r' || (byte == '\n' && json->previous != '\r') ? 1 : 0;
     json->previous = byte;
     return byte;
@@ -108,7 +58,7 @@ static int skip_between(struct load_json *json)
         } else if (byte == 0xef) {
             const int second = next_byte(json);
             if (second != 0xbb || next_byte(json) != 0xbf) {
-                return INVALID;
+                return CLI_TEXT_INVALID_BYTE;
             }
         } else if (byte <= 0 || strchr(" \t\r\n,\x1a", byte) == NULL) {
             return byte;
@@ -207,8 +157,8 @@ enum load_json_result load_json_next(struct load_json *json, uint8_t **payload, 
     if (byte == '{' && read_pair(json, payload, payload_bytes)) {
         return LOAD_JSON_PAIR;
     }
-    if (ferror(json->stream) != 0) {
-        (void)refuse(json, "cannot be read: %s", strerror(errno));
+    if (json->text.fault != NULL) {
+        (void)refuse(json, "cannot be read: %s", json->text.fault);
     } else if (byte == EOF && !json->in_array) {
         return LOAD_JSON_END;
     } else if (byte == EOF) {

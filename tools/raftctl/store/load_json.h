@@ -3,6 +3,7 @@
 #ifndef RAFTCTL_LOAD_JSON_H
 #define RAFTCTL_LOAD_JSON_H
 
+#include <cli_text.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -12,19 +13,12 @@
 
 enum load_json_result { LOAD_JSON_PAIR = 1, LOAD_JSON_END = 2, LOAD_JSON_BAD = 3 };
 
-enum load_json_encoding { LOAD_JSON_UTF8 = 1, LOAD_JSON_UTF16_LE = 2, LOAD_JSON_UTF16_BE = 3 };
-
 struct load_json {
-    FILE *stream;
     uint64_t line; /* on which the last object, or the error, begins */
     char why[256]; /* after BAD; it may quote the input */
 
     /* The following fields belong to the parser. */
-    enum load_json_encoding encoding;
-    int ahead[2]; /* bytes that were read to find the encoding */
-    unsigned ahead_at;
-    uint8_t decoded[4]; /* the rest of a character, last byte first */
-    unsigned decoded_count;
+    struct cli_text text;
     int previous;
     uint64_t line_ends;
     uint32_t object_bytes;
