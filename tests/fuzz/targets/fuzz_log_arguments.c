@@ -22,8 +22,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct cli_when when;
     char *text = strndup(size == 0 ? "" : (const char *)data, size);
     require(text != NULL && setenv("TZ", "CET-1CEST,M3.5.0/0,M10.5.0/3", 1) == 0);
-    require(!cli_when_parse(text, UINT64_C(1772323200000000000), &when) ||
-            (when.first_ns <= when.last_ns && when.last_ns <= INT64_MAX));
+    const enum cli_when_fault fault = cli_when_parse(text, UINT64_C(1772323200000000000), &when);
+    require(fault != CLI_WHEN_OK || (when.first_ns <= when.last_ns && when.last_ns <= INT64_MAX));
+    require(cli_when_reason(fault)[0] != '\0');
     require(log_kinds_parse(text) < 1u << LOG_KINDS);
 
     const struct log_filter needle = log_grep_needle(&(struct log_options){.filter = {.text = text}});

@@ -20,6 +20,8 @@ static const struct suffix {
     uint64_t scale;
     const char *names[6];
 } suffixes[] = {
+    {DURATION, 31557600 * NS_PER_S, {"y", "year", "years"}}, /* as in systemd.time(7) */
+    {DURATION, 2629800 * NS_PER_S, {"month", "months"}},
     {DURATION, 604800 * NS_PER_S, {"w", "week", "weeks"}},
     {DURATION, 86400 * NS_PER_S, {"d", "day", "days"}},
     {DURATION, 3600 * NS_PER_S, {"h", "hr", "hrs", "hour", "hours"}},

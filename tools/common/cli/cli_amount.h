@@ -38,7 +38,8 @@ enum cli_amount_fault {
 /* Parses a whole number, or a decimal number with a unit; a duration may have several parts, the largest unit first.
  * Nothing is rounded. Units are in any letter case, except that M alone is never minutes. Sets *out only on success.
  *
- *   durations  ns, us, ms, s (sec, second), m (min, minute), h (hour), d (day), w (week); words also in the plural
+ *   durations  ns, us, ms, s (sec, second), m (min, minute), h (hour), d (day), w (week), month (30.44 d),
+ *              y (year, 365.25 d); words also in the plural
  *   sizes      B (byte), and k, M, G, T, each also with B or iB after it; all are powers of 1024 */
 enum cli_amount_fault cli_amount(const char *text, enum cli_unit unit, uint64_t min, uint64_t max, uint64_t *out);
 

@@ -5,12 +5,14 @@
 #include "cli_escape.h"
 #include "cli_nearest.h"
 #include "cli_number.h"
-#include "cli_when.h"
 #include "time_units.h"
 
 #include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#define SPACES " \t\r\n"
 
 static const char *place_path;
 static unsigned place_line;
@@ -99,21 +101,34 @@ size_t cli_value_choice(const struct argp_state *state, const char *name, const 
     return 0;
 }
 
-uint64_t cli_value_point(const struct argp_state *state, const char *text, uint64_t *index, uint64_t *time_ns)
+struct cli_when cli_value_time(const struct argp_state *state, const char *name, const char *text, uint64_t now_ns)
 {
     struct cli_when when;
-    char escaped[80];
+    char escaped[128];
+    const enum cli_when_fault fault = cli_when_parse(text, now_ns, &when);
+    if (fault != CLI_WHEN_OK) {
+        cli_misuse(state, "%s cannot read the time '%s': %s", name, cli_escape_text(text, escaped, sizeof escaped),
+                   cli_when_reason(fault));
+    }
+    return when;
+}
+
+uint64_t cli_value_point(const struct argp_state *state, const char *text, uint64_t *index, uint64_t *time_ns)
+{
+    char digits[32];
+    const char *begin = text + strspn(text, SPACES);
+    const size_t length = strspn(begin, "0123456789");
     if (*index != 0 || *time_ns != 0) {
         argp_error(state, "give --to only once");
     }
-    if (cli_number(text, 1, INT64_MAX, index)) {
+    if (length > 0 && length < sizeof digits && begin[length + strspn(begin + length, SPACES)] == '\0') {
+        (void)snprintf(digits, sizeof digits, "%.*s", (int)length, begin);
+        if (!cli_number(digits, 1, INT64_MAX, index)) {
+            argp_error(state, "--to wants an index from 1 on, or a time such as " CLI_WHEN_FORMS "; not '%s'", digits);
+        }
         return 0;
     }
-    if (!cli_when_parse(text, cli_when_now_ns(), &when)) {
-        argp_error(state, "--to wants an index from 1 on, or a time such as " CLI_WHEN_FORMS "; not '%s'",
-                   cli_escape_text(text, escaped, sizeof escaped));
-        return 0;
-    }
+    const struct cli_when when = cli_value_time(state, "--to", text, cli_when_now_ns());
 
     /* A mistake "at 10:02" must be left out. A time with a fraction was copied from an entry, which is to be kept. */
     const uint64_t last_ns = when.last_ns - when.first_ns < 500 * NS_PER_MS ? when.last_ns : when.first_ns;

@@ -4,6 +4,7 @@
 #define CLI_VALUE_H
 
 #include "cli_amount.h"
+#include "cli_when.h"
 #include "time_units.h"
 
 #include <argp.h>
@@ -31,6 +32,9 @@ uint64_t cli_value_number(const struct argp_state *state, const char *name, cons
 /* Returns a duration in seconds. A bare number may have any form that strtod reads. */
 double cli_value_seconds(const struct argp_state *state, const char *name, const char *text, uint64_t min_ns,
                          uint64_t max_ns);
+
+/* Returns the period that a time names (cli_when.h). */
+struct cli_when cli_value_time(const struct argp_state *state, const char *name, const char *text, uint64_t now_ns);
 
 /* Reads the value of --to, and sets either *index or *time_ns. Both must be 0 until then. Returns the last
  * nanosecond of the period that a time names, or 0. */

@@ -99,16 +99,6 @@ static uint64_t index_or_misuse(const struct argp_state *state, const char *name
     return value;
 }
 
-static struct cli_when time_or_misuse(const struct argp_state *state, const char *name, const char *text)
-{
-    const struct arguments *arguments = state->input;
-    struct cli_when when = {0, 0};
-    if (!cli_when_parse(text, arguments->now_ns, &when)) {
-        misuse(state, name, "a time such as " CLI_WHEN_FORMS, text);
-    }
-    return when;
-}
-
 static error_t parse_filter(int key, char *argument, const struct argp_state *state)
 {
     static const char *const kinds[] = {"put",  "delete", "command",   "session", "membership",
@@ -128,10 +118,10 @@ static error_t parse_filter(int key, char *argument, const struct argp_state *st
         filter->from = filter->to = index_or_misuse(state, "--index", argument);
         return 0;
     case OPTION_SINCE:
-        filter->since_ns = time_or_misuse(state, "--since", argument).first_ns;
+        filter->since_ns = cli_value_time(state, "--since", argument, arguments->now_ns).first_ns;
         return 0;
     case OPTION_UNTIL:
-        filter->until_ns = time_or_misuse(state, "--until", argument).last_ns;
+        filter->until_ns = cli_value_time(state, "--until", argument, arguments->now_ns).last_ns;
         return 0;
     case OPTION_KEY:
         filter->key = argument;

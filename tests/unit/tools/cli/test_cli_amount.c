@@ -48,7 +48,7 @@ Test(amounts, are_never_rounded_or_guessed)
     }
     refuse("1G512M", CLI_MIB, CLI_AMOUNT_MALFORMED);
     refuse("5k", CLI_COUNT, CLI_AMOUNT_MALFORMED);
-    refuse("5y", CLI_SECONDS, CLI_AMOUNT_UNKNOWN_UNIT);
+    refuse("5x", CLI_SECONDS, CLI_AMOUNT_UNKNOWN_UNIT);
     refuse("5M", CLI_SECONDS, CLI_AMOUNT_WRONG_KIND);
     refuse("5ms", CLI_MIB, CLI_AMOUNT_WRONG_KIND);
     refuse("1500ms", CLI_SECONDS, CLI_AMOUNT_TOO_FINE);

@@ -9,7 +9,7 @@
 static void expect(const char *text, uint64_t first_ns, uint64_t length_ns)
 {
     struct cli_when when;
-    cr_assert(cli_when_parse(text, NOW, &when), "%s", text);
+    cr_assert_eq(cli_when_parse(text, NOW, &when), CLI_WHEN_OK, "%s", text);
     cr_assert(when.first_ns == first_ns && when.last_ns == first_ns + length_ns - 1, "%s", text);
 }
 
@@ -57,43 +57,60 @@ Test(when, takes_the_times_of_journalctl, .init = live_in_berlin)
     expect("Sun 2026-03-01 01:00:00", MARCH * S, S);
 }
 
-Test(when, refuses_what_is_no_time, .init = live_in_berlin)
+Test(when, takes_what_date_and_systemctl_print, .init = live_in_berlin)
 {
-    static const char *const texts[] = {"",
-                                        "5",
-                                        "m",
-                                        "5x",
-                                        "5m3",
-                                        "-5",
-                                        "1772323200",
-                                        "1.5",
-                                        "5 ago",
-                                        "-5m ago",
-                                        "5mi",
-                                        "@",
-                                        "@1s",
-                                        "@99999999999999999999",
-                                        "+290y",
-                                        "todays",
-                                        "Mon 2026-03-01",
-                                        "99999w",
-                                        "24:00",
-                                        "10:60",
-                                        "10:2",
-                                        "10:02:",
-                                        "10:02 pm",
-                                        "10:02+1",
-                                        "10:02+01:",
-                                        "10:02+24",
-                                        "2026-02-30",
-                                        "2026-13-01",
-                                        "2026-03-01T",
-                                        "2026-03-01T1",
-                                        "1969-12-31",
-                                        "9999-01-01",
-                                        "2026-03-29 02:30"};
-    struct cli_when when;
+    static const char *const texts[] = {
+        "Sun 2026-03-01 13:02:03 CET",  "Sun 2026-03-01 13:02:03 CET; 1h 5min ago", "Sun 2026-03-01 09:02:03 -03",
+        "Sun Mar  1 13:02:03 CET 2026", "Sun Mar  1 12:02:03 PM UTC 2026",          "Sun 01 Mar 2026 01:02:03 PM CET",
+        "Sun  1 Mar 12:02:03 GMT 2026", "Sun, 01 Mar 2026 17:32:03 +0530",          "Sun Mar  1 12:02:03 AM -12 2026",
+        " \t2026-03-01t12:02:03z \r\n", "sun MAR 1 1:02:03\u202fpm cet 2026\u00a0", "Sunday, March 1, 2026 13:02:03"};
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
-        cr_assert(!cli_when_parse(texts[i], NOW, &when), "%s", texts[i]);
+        expect(texts[i], (MARCH + 43323) * S, S);
+    }
+    expect("2026-03-01T02+01:00", (MARCH + 3600) * S, 3600 * S);
+    expect("2026-03-01T01:00:00,000000007+01:00", MARCH * S + 7, 1);
+    expect("1 Mar 2026", (MARCH - 3600) * S, 86400 * S);
+    expect(" NOW ", NOW, 1);
+    expect("Yesterday utc", (MARCH - 86400) * S, 1);
+    expect(" 5 MIN AGO ", NOW - 300 * S, 1);
+    expect("1 month ago", NOW - 2629800 * S, 1);
+    expect("1500 s", NOW - 1500 * S, 1);
+}
+
+Test(when, tells_a_repeated_hour_by_the_name_of_the_zone, .init = live_in_berlin)
+{
+    expect("2026-10-25 02:30 CEST", (MARCH + 238 * UINT64_C(86400) + 1800) * S, 60 * S);
+    expect("2026-10-25 02:30 CET", (MARCH + 238 * UINT64_C(86400) + 5400) * S, 60 * S);
+}
+
+Test(when, names_why_it_is_no_time, .init = live_in_berlin)
+{
+    static const struct {
+        enum cli_when_fault fault;
+        const char *texts[12];
+    } cases[] = {
+        {CLI_WHEN_MALFORMED,
+         {"", " ", "@", "@1s", "@1,500", "10:2", "10:02:", "2026-03-01T", "2026-03-01T1", "10:02 10:03", "+-5s"}},
+        {CLI_WHEN_NO_UNIT, {"5", "-5", "1772323200", "1.5", "5 ago"}},
+        {CLI_WHEN_UNKNOWN_UNIT, {"5x", "5mi", "5M"}},
+        {CLI_WHEN_COMMA, {"1,500s", "-1,5h"}},
+        {CLI_WHEN_BAD_DURATION, {"5m3", "-5m ago", "1s 1h"}},
+        {CLI_WHEN_UNKNOWN_WORD, {"m", "todays", "So 1. Mär 13:02:03 CET 2026", "10:02 UTC CET"}},
+        {CLI_WHEN_DATE_ORDER, {"01/03/2026", "1.3.2026 10:02", "1.3.2026", "2026-3-1"}},
+        {CLI_WHEN_PARTIAL_DATE, {"Mar 01 10:02:03", "Monday", "March 2026"}},
+        {CLI_WHEN_NO_SUCH_DATE, {"2026-02-30", "2026-13-01", "Feb 29 2026 10:02"}},
+        {CLI_WHEN_NO_SUCH_CLOCK, {"24:00", "10:60", "13:02 pm"}},
+        {CLI_WHEN_WRONG_WEEKDAY, {"Mon 2026-03-01"}},
+        {CLI_WHEN_BAD_OFFSET, {"10:02+1", "10:02+01:", "10:02+24", "10:02+011"}},
+        {CLI_WHEN_AMBIGUOUS_ZONE,
+         {"10:02 IST", "Sun Mar  1 10:02:03 CST 2026", "2026-03-01 10:02 CEST", "10:02 UTC+01", "10:02 Europe/Berlin"}},
+        {CLI_WHEN_SKIPPED, {"2026-03-29 02:30"}},
+        {CLI_WHEN_OUT_OF_RANGE, {"@99999999999999999999", "+290y", "99999w", "1969-12-31", "9999-01-01"}}};
+    struct cli_when when;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        for (const char *const *text = cases[i].texts; *text != NULL; text++) {
+            const enum cli_when_fault fault = cli_when_parse(*text, NOW, &when);
+            cr_expect_eq(fault, cases[i].fault, "%s: %s", *text, cli_when_reason(fault));
+        }
     }
 }
