@@ -131,7 +131,9 @@ void dgraft_sender_yield_note_delivered(struct sender *sender, dgraft_node_id id
 {
     struct peer_yield *peer = &sender->yield.peers[id];
     const dgraft_time_ns now_ns = sender->base->now_ns;
-    peer->rests_until_ns = now_ns + dgraft_min(REST_TIMES * (now_ns - peer->sent_at_ns), REST_MAX_NS);
+    if (dgraft_node_set_has(sender->yield.yielding, id)) {
+        peer->rests_until_ns = now_ns + dgraft_min(REST_TIMES * (now_ns - peer->sent_at_ns), REST_MAX_NS);
+    }
 }
 
 bool dgraft_sender_yield_rests(const struct sender *sender, dgraft_node_id id)
