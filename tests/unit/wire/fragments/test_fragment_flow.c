@@ -331,6 +331,21 @@ Test(flow, stays_small_after_a_short_queue_has_overflowed)
     cr_assert(dgraft_flow_singly(&flow, &bounds));
 }
 
+Test(flow, grows_sooner_after_an_overflow_on_a_long_path_without_a_queue)
+{
+    struct dgraft_flow flow;
+    dgraft_flow_init(&flow, &bounds);
+    measure(&flow, 20 * MS);
+    lose_until_one_is_left(&flow);
+    dgraft_flow_lost(&flow, &bounds, flow.next_order++);
+    flow.base_ns = 20 * MS;
+    flow.queued_trips = 0;
+    for (int i = 0; i < 20; i++) {
+        round_trip(&flow);
+    }
+    cr_assert(flow.window_bytes >= 2 * UNIT && flow.window_bytes < 4 * UNIT);
+}
+
 Test(flow, keeps_four_datagrams_on_a_link_that_loses_single_ones)
 {
     struct dgraft_flow flow;
