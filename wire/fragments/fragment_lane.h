@@ -58,7 +58,7 @@ struct dgraft_lane {
     bool peer;                        /* may change while no message is under way, */
     struct dgraft_flow_bounds bounds; /* as may these: a datagram is as large as the path allows */
     bool is_wide;                     /* the receiver has just said that it keeps many messages (fragment_private.h) */
-    bool yields;                      /* see dgraft_fragments_set_pace */
+    bool trickles;                    /* see dgraft_fragments_set_pace */
     struct dgraft_flow flow;
     struct dgraft_path path;
     struct outgoing *first; /* messages under way, the oldest first */
@@ -103,5 +103,12 @@ bool dgraft_lane_evict_gone(struct dgraft_fragments *fragments);
 /* Adds a lane for an address. Returns OK, BUSY or NO_MEMORY. */
 enum dgraft_status dgraft_lane_add(struct dgraft_fragments *fragments, dgraft_time_ns now_ns,
                                    const struct dgraft_address *address, bool peer, struct dgraft_lane **out);
+
+/* Returns how many bytes the window and the pace allow now. */
+size_t dgraft_lane_sendable_now(struct dgraft_fragments *fragments, const struct dgraft_lane *lane,
+                                dgraft_time_ns now_ns);
+
+/* Counts bytes that were sent against the pace. */
+void dgraft_lane_count_paced(struct dgraft_lane *lane, dgraft_time_ns now_ns, size_t bytes);
 
 #endif

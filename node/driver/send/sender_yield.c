@@ -3,19 +3,26 @@
 #include "min_max.h"
 #include "sender_parts.h"
 
-/* A commit is late after this time and two round trips. A full link delays it by less (delivery.h). */
+/* A commit is late after this time. On a near link, the queue of a transfer delays it by less (delivery.h). */
 #define LATE_NS (150 * NS_PER_MS)
+
+/* The link holds up a follower if a heartbeat takes this much longer than usual, or a frame of entries this much longer
+ * than so many round trips. */
+#define HELD_UP_NS  (100 * NS_PER_MS)
+#define FRAME_TRIPS 4u
 
 /* Commits have stopped after this time, which is twice what a frame of a backlog may take. */
 #define STOPPED_NS (2 * NS_PER_S)
 
-/* A follower is far behind if it lacks more than this, and more than the link carries in a quarter of a second. A
- * nearer one delays little, because it is soon part of the majority. */
+/* A follower is far behind if it lacks more than this, and more than the link carries in NEAR_NS and two round
+ * trips. A nearer one delays little, because it is soon part of the majority. */
 #define NEAR_BYTES (UINT64_C(64) * 1024)
+#define NEAR_NS    (250 * NS_PER_MS)
 
-/* A follower whose program has waited for the log within this time may lack so many times as much. */
-#define WAITING_NS    (10 * NS_PER_S)
-#define WAITING_TIMES 16u
+/* A follower whose program has waited for the log within this time may lack more. */
+#define WAITING_NS         (10 * NS_PER_S)
+#define WAITING_NEAR_BYTES (UINT64_C(256) * 1024)
+#define WAITING_NEAR_NS    (500 * NS_PER_MS)
 
 #define REST_TIMES  3u
 #define REST_MAX_NS NS_PER_S
@@ -35,23 +42,46 @@ void dgraft_commit_watch_update(struct commit_watch *watch, dgraft_index commit,
     }
 }
 
-bool dgraft_commit_watch_is_late(const struct commit_watch *watch, dgraft_time_ns trip_ns, dgraft_time_ns now_ns)
+bool dgraft_commit_watch_is_late(const struct commit_watch *watch, dgraft_time_ns now_ns)
 {
     if (watch->since_ns == 0 || now_ns - watch->advanced_ns >= STOPPED_NS) {
         return false;
     }
-    return dgraft_max(watch->took_ns, now_ns - watch->since_ns) > LATE_NS + 2 * trip_ns;
+    return dgraft_max(watch->took_ns, now_ns - watch->since_ns) > LATE_NS;
 }
 
-/* Returns the longest base round trip to a voter that keeps up. */
-static dgraft_time_ns majority_trip_ns(const struct sender *sender)
+/* This holds until the next heartbeat is answered. */
+void dgraft_sender_yield_note_trip(struct sender *sender, dgraft_node_id id, dgraft_time_ns trip_ns)
 {
-    const dgraft_node_set voters = dgraft_core_membership(sender->base->core)->voters;
-    dgraft_time_ns longest_ns = 0;
-    for (dgraft_node_set left = voters & ~sender->yield.far_behind; left != 0; left &= left - 1) {
-        longest_ns = dgraft_max(longest_ns, sender->flow.peers[dgraft_node_set_first(left)].delivery.base_ns);
+    const struct base *base = sender->base;
+    struct sender_yield *yield = &sender->yield;
+    if (!dgraft_node_set_has(yield->far_behind, id) && trip_ns > sender->flow.peers[id].delivery.base_ns + HELD_UP_NS) {
+        const dgraft_time_ns until_ns = base->now_ns + trip_ns + base->options.core.heartbeat_interval_ns;
+        yield->heartbeats_late_until_ns = dgraft_max(yield->heartbeats_late_until_ns, until_ns);
     }
-    return longest_ns;
+}
+
+/* Returns whether the link holds up a follower that is not behind. A backlog in fragments waits in this node, where no
+ * heartbeat meets it. While such a follower syncs its frame, the link is free. */
+static bool is_link_full(const struct sender *sender)
+{
+    const dgraft_time_ns now_ns = sender->base->now_ns;
+    for (dgraft_node_set left = sender->flow.busy & ~sender->yield.far_behind; left != 0; left &= left - 1) {
+        const dgraft_node_id id = dgraft_node_set_first(left);
+        const dgraft_time_ns usual_ns = FRAME_TRIPS * sender->flow.peers[id].delivery.base_ns + HELD_UP_NS;
+        if (now_ns - sender->yield.peers[id].sent_at_ns > usual_ns && dgraft_sender_flow_is_transferring(sender, id)) {
+            return true;
+        }
+    }
+    return now_ns < sender->yield.heartbeats_late_until_ns;
+}
+
+static enum lane_pace pace_of(const struct sender_yield *yield, dgraft_node_id id)
+{
+    if (dgraft_node_set_has(yield->trickling, id)) {
+        return LANE_TRICKLES;
+    }
+    return dgraft_node_set_has(yield->yielding, id) ? LANE_AVOIDS_QUEUES : LANE_AT_FULL_SPEED;
 }
 
 void dgraft_sender_yield_update(struct sender *sender)
@@ -66,17 +96,15 @@ void dgraft_sender_yield_update(struct sender *sender)
     }
 
     const dgraft_node_set before = yield->yielding;
-    const bool is_late =
-        yield->far_behind != 0 && dgraft_commit_watch_is_late(&yield->watch, majority_trip_ns(sender), base->now_ns);
-    yield->yielding = is_late ? yield->far_behind : 0;
+    yield->yielding = dgraft_commit_watch_is_late(&yield->watch, base->now_ns) ? yield->far_behind : 0;
+    yield->trickling = yield->yielding != 0 && is_link_full(sender) ? yield->yielding : 0;
 
     const struct dgraft_transport *transport = base->options.transport;
     for (dgraft_node_set left = before | yield->yielding; left != 0; left &= left - 1) {
         const dgraft_node_id id = dgraft_node_set_first(left);
         struct dgraft_address address;
         if (transport->ops->peer_address(transport, id, &address)) {
-            dgraft_fragments_set_pace(sender->fragments, &address,
-                                      dgraft_node_set_has(yield->yielding, id) ? LANE_YIELDS : LANE_AT_FULL_SPEED);
+            dgraft_fragments_set_pace(sender->fragments, &address, pace_of(yield, id));
         }
     }
 }
@@ -107,11 +135,14 @@ void dgraft_sender_yield_note_entries(struct sender *sender, const struct dgraft
         return;
     }
 
-    const uint64_t near_bytes = dgraft_max(link_rate(sender) / 4, NEAR_BYTES);
+    const uint64_t bytes_per_ms = link_rate(sender) / 1000;
     for (dgraft_node_set left = send->receivers; left != 0; left &= left - 1) {
         const dgraft_node_id id = dgraft_node_set_first(left);
-        const uint64_t times = sender->base->now_ns < yield->peers[id].waits_until_ns ? WAITING_TIMES : 1;
-        if (lacking_bytes(&sender->flow.peers[id], append) > times * near_bytes) {
+        const struct peer_flow *peer = &sender->flow.peers[id];
+        const bool waits = sender->base->now_ns < yield->peers[id].waits_until_ns;
+        const dgraft_time_ns near_ns = (waits ? WAITING_NEAR_NS : NEAR_NS) + 2 * peer->delivery.base_ns;
+        const uint64_t least_bytes = waits ? WAITING_NEAR_BYTES : NEAR_BYTES;
+        if (lacking_bytes(peer, append) > dgraft_max(bytes_per_ms * (near_ns / NS_PER_MS), least_bytes)) {
             yield->far_behind |= dgraft_node_set_of(id);
         }
     }
@@ -131,7 +162,7 @@ void dgraft_sender_yield_note_delivered(struct sender *sender, dgraft_node_id id
 {
     struct peer_yield *peer = &sender->yield.peers[id];
     const dgraft_time_ns now_ns = sender->base->now_ns;
-    if (dgraft_node_set_has(sender->yield.yielding, id)) {
+    if (dgraft_node_set_has(sender->yield.trickling, id)) {
         peer->rests_until_ns = now_ns + dgraft_min(REST_TIMES * (now_ns - peer->sent_at_ns), REST_MAX_NS);
     }
 }
@@ -139,7 +170,7 @@ void dgraft_sender_yield_note_delivered(struct sender *sender, dgraft_node_id id
 bool dgraft_sender_yield_rests(const struct sender *sender, dgraft_node_id id)
 {
     const struct sender_yield *yield = &sender->yield;
-    return dgraft_node_set_has(yield->yielding & yield->far_behind, id) &&
+    return dgraft_node_set_has(yield->trickling & yield->far_behind, id) &&
            sender->base->now_ns < yield->peers[id].rests_until_ns;
 }
 

@@ -1,14 +1,19 @@
-/* Leaves the leader's link to the commands. While commits go on but are late, a follower that is far behind *yields*:
- * it has only one small message in flight, whether it is sent entries or a snapshot, and rests for three times as long
- * as that took. That takes little of a full link, and is still quick on a free path, so the follower does not starve if
- * commits are late for another reason. Once commits stop, the majority may need it, and it yields no longer. */
+/* Leaves the leader's link to the commands. While commits go on but are late, a follower that is far behind *yields*,
+ * whether it is sent entries or a snapshot: its fragments slow down as soon as they meet a queue. That costs little if
+ * commits are late because of a distance or a disk, and the link is free.
+ *
+ * It cannot help if the queue is short or fair, or on a connection. So while the link also holds up a follower that is
+ * not behind, those that yield only *trickle*: they have one small message in flight, and rest for three times as long
+ * as it took.
+ *
+ * Once commits stop, the majority may need such a follower, and it yields no longer. */
 #ifndef DGRAFT_NODE_SENDER_YIELD_H
 #define DGRAFT_NODE_SENDER_YIELD_H
 
 #include <dgraft/core.h>
 
-/* On a connection, a follower that yields has this much in flight. Otherwise it has one fragment. */
-#define YIELD_WINDOW_BYTES ((size_t)16 * 1024)
+/* On a connection, a follower that trickles has this much in flight. Otherwise it has one fragment. */
+#define TRICKLE_BYTES ((size_t)16 * 1024)
 
 struct sender;
 
@@ -23,28 +28,32 @@ struct commit_watch {
 
 struct peer_yield {
     dgraft_time_ns waits_until_ns; /* its own program waits for the log */
-    dgraft_time_ns sent_at_ns;     /* this and the next are for a connection */
-    dgraft_time_ns rests_until_ns;
+    dgraft_time_ns sent_at_ns;     /* of its newest entries or chunk */
+    dgraft_time_ns rests_until_ns; /* on a connection */
 };
 
 struct sender_yield {
     struct commit_watch watch;
     dgraft_node_set far_behind;
     dgraft_node_set yielding;
+    dgraft_node_set trickling;
+    dgraft_time_ns heartbeats_late_until_ns;
     struct peer_yield peers[DGRAFT_NODE_ID_MAX + 1];
 };
 
 void dgraft_commit_watch_update(struct commit_watch *watch, dgraft_index commit, dgraft_index last,
                                 dgraft_time_ns now_ns);
-/* Returns whether commits go on, but take much longer than the round trip `trip_ns`. */
-bool dgraft_commit_watch_is_late(const struct commit_watch *watch, dgraft_time_ns trip_ns, dgraft_time_ns now_ns);
+/* Returns whether commits go on, but are late. */
+bool dgraft_commit_watch_is_late(const struct commit_watch *watch, dgraft_time_ns now_ns);
 
 /* Decides which followers yield. Call it in every turn. */
 void dgraft_sender_yield_update(struct sender *sender);
 /* Note how far behind the receivers of a SEND are: one of entries, and one of a snapshot. */
 void dgraft_sender_yield_note_entries(struct sender *sender, const struct dgraft_action_send *send);
 void dgraft_sender_yield_note_chunk(struct sender *sender, dgraft_node_id id);
-/* Note that entries or a chunk have left on a connection, and that some have arrived. */
+/* Notes the round trip of a heartbeat, which waits for no disk. */
+void dgraft_sender_yield_note_trip(struct sender *sender, dgraft_node_id id, dgraft_time_ns trip_ns);
+/* Note that entries or a chunk have left, and that some have arrived. */
 void dgraft_sender_yield_note_sent(struct sender *sender, dgraft_node_id id);
 void dgraft_sender_yield_note_delivered(struct sender *sender, dgraft_node_id id);
 /* Returns whether a follower on a connection must be sent nothing now. The core asks again with the next heartbeat. */

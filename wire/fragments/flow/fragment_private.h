@@ -10,7 +10,8 @@ void dgraft_fragments_withdraw(struct dgraft_fragments *fragments, const struct 
 
 enum lane_pace {
     LANE_AT_FULL_SPEED = 0,
-    LANE_YIELDS /* one datagram is in flight at a time, with pauses between them */
+    LANE_AVOIDS_QUEUES, /* it slows down as soon as its round trips show a queue (fragment_path.h) */
+    LANE_TRICKLES       /* one datagram is in flight at a time, with pauses between them */
 };
 
 /* Sets the pace of the messages to an address. Does nothing if none was sent there lately. */

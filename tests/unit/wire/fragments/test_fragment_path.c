@@ -48,6 +48,8 @@ static uint64_t run(uint64_t megabits, dgraft_time_ns trip_ns, dgraft_time_ns fo
         wire.now_ns = wire.acknowledged_ns[at];
         dgraft_delivery_add(&wire.path.delivery, wire.now_ns, UNIT);
         dgraft_path_measured(&wire.path, wire.now_ns, wire.now_ns - wire.sent_ns[at]);
+        dgraft_path_adapt_modestly(&wire.path, wire.now_ns, wire.now_ns - wire.sent_ns[at],
+                                   (size_t)(wire.sent - wire.acknowledged + 1) * UNIT);
     }
     return (wire.acknowledged - before) * unit_ns * 100 / for_ns;
 }
@@ -91,4 +93,20 @@ Test(path, forgets_its_rate_after_a_pause)
     cr_assert_gt(dgraft_path_window(&wire.path), 500000);
     dgraft_delivery_resume(&wire.path.delivery, wire.now_ns + 100 * MS);
     cr_assert_eq(dgraft_path_window(&wire.path), 7500);
+}
+
+Test(path, with_a_modest_window_uses_most_of_a_distant_link_and_hardly_queues)
+{
+    wire.path.modest.bytes = MODEST_BYTES_FIRST;
+    (void)run(7, 200 * MS, 10 * SECOND);
+    cr_assert_geq(run(7, 200 * MS, 60 * SECOND), 75);
+    cr_assert_leq(wire.longest_queue_ns, 90 * MS);
+}
+
+Test(path, with_a_modest_window_recovers_when_it_has_become_longer)
+{
+    wire.path.modest.bytes = MODEST_BYTES_FIRST;
+    (void)run(7, MS, 5 * SECOND);
+    (void)run(7, 26 * MS, 5 * SECOND);
+    cr_assert_geq(run(7, 26 * MS, 10 * SECOND), 75);
 }

@@ -3,7 +3,7 @@
  * transfer costs an election, or sends more than 1.1 times its bytes, and the link does not stand idle for long.
  *
  * L-SPARE: beside a steady load that takes three fifths of the link, a follower catches up from the log or a snapshot
- * on the rest, and no command waits for long.
+ * on the rest, and no command waits for long. That also holds if slow syncs make every commit late.
  *
  * It also takes commands over fast links that reorder and lose nothing. L-REORDER: if the delays differ by less than a
  * quarter of a round trip, no append is refused, and the commands take at most 1.5 times as long as on the same links
@@ -21,10 +21,12 @@
 #define STEP_NS             (5 * NS_PER_MS)
 #define SLOWNESS_MAX        4u /* times the time that the bytes need on the link, or at 10 Mbit/s if that is longer */
 
-#define LOAD_BYTES        2000u
-#define LOAD_WIRE_BYTES   2300u   /* with heads and heartbeats */
-#define LOAD_LINK_MAX     250000u /* bytes a second; on a faster link, catching up ends too soon to delay anything */
-#define LOAD_LATENCY_NS   (1500 * NS_PER_MS)
+#define LOAD_BYTES         2000u
+#define LOAD_WIRE_BYTES    2300u   /* with heads and heartbeats */
+#define LOAD_LINK_MAX      250000u /* bytes a second; on a faster link, catching up ends too soon to delay anything */
+#define LOAD_LATENCY_NS    (1500 * NS_PER_MS)
+#define SLOW_SYNC_NS       (200 * NS_PER_MS)
+#define SLOW_SYNC_DELAY_NS (10 * NS_PER_MS)
 
 struct transfer {
     struct sim_run *run;
@@ -40,6 +42,7 @@ struct transfer {
     uint64_t sent_bytes; /* the count of payload when it began */
     uint64_t began_ns;
     uint64_t until_ns;
+    bool has_slow_syncs;
 };
 
 /* The shortest queue holds one datagram for each node. */
@@ -177,6 +180,18 @@ static bool send_commands(struct transfer *transfer, uint32_t command_bytes)
     return propose(transfer, command_bytes) && finish(transfer);
 }
 
+/* Lets the followers that keep up finish a write only once in SLOW_SYNC_NS. */
+static void slow_syncs_down(struct transfer *transfer)
+{
+    struct sim_run *run = transfer->run;
+    for (dgraft_node_set left = transfer->members; left != 0; left &= left - 1) {
+        struct sim_node *node = &run->nodes[dgraft_node_set_first(left)];
+        if (node != transfer->leader && node != transfer->follower && node->slow_until_ns + STEP_NS <= run->now_ns) {
+            node->slow_until_ns = run->now_ns + SLOW_SYNC_NS;
+        }
+    }
+}
+
 /* Offers a steady load until the follower has what it lacked at the beginning. */
 static bool finish_beside_load(struct transfer *transfer)
 {
@@ -192,6 +207,9 @@ static bool finish_beside_load(struct transfer *transfer)
     for (uint64_t oldest = run->operation_count; sim_stage_status(transfer->follower).core.applied < goal;) {
         for (; next_ns <= run->now_ns; next_ns += every_ns) {
             (void)sim_propose(run, transfer->leader, LOAD_BYTES);
+        }
+        if (transfer->has_slow_syncs) {
+            slow_syncs_down(transfer);
         }
         while (oldest < run->operation_count && run->operations[oldest]->ended) {
             oldest++;
@@ -281,6 +299,10 @@ static bool catch_up_beside_load(struct transfer *transfer)
 {
     const bool by_snapshot = transfer->run->plan.snapshots.every != 0 && transfer->run->options.seed % 2 == 0;
     transfer->rule = "L-SPARE";
+    transfer->has_slow_syncs = transfer->run->options.seed % 3 == 0;
+    if (transfer->has_slow_syncs) {
+        transfer->run->network.rates.delay_min_ns = transfer->run->network.rates.delay_max_ns = SLOW_SYNC_DELAY_NS;
+    }
     return by_snapshot ? send_snapshot(transfer, finish_beside_load) : send_backlog(transfer, 5000, finish_beside_load);
 }
 

@@ -128,33 +128,46 @@ static void make_commits_late(void)
     dgraft_sender_yield_update(&leader->sender);
 }
 
+static void fill_link(void)
+{
+    dgraft_sender_yield_note_trip(&leader->sender, healthy, 500 * RIG_MS);
+    make_commits_late();
+}
+
+Test(connections, keep_their_window_if_commits_are_late_on_a_free_link)
+{
+    (void)budget_for(behind, 1000000);
+    make_commits_late();
+    cr_assert_eq(budget_for(behind, 1000000), 256 * KIB);
+}
+
 Test(connections, give_little_to_a_follower_that_is_far_behind_while_commits_are_late)
 {
     (void)budget_for(healthy, 1001);
     (void)budget_for(behind, 1000000);
-    make_commits_late();
-    cr_assert_eq(budget_for(behind, 1000000), YIELD_WINDOW_BYTES);
+    fill_link();
+    cr_assert_eq(budget_for(behind, 1000000), TRICKLE_BYTES);
     cr_assert_eq(budget_for(healthy, 1001), 256 * KIB);
 
     dgraft_sender_flow_chunk_sent(&leader->sender, behind);
     leader->base.now_ns += 10 * RIG_MS;
-    dgraft_sender_flow_chunks_delivered(&leader->sender, behind, YIELD_WINDOW_BYTES);
+    dgraft_sender_flow_chunks_delivered(&leader->sender, behind, TRICKLE_BYTES);
     cr_assert_eq(budget_for(behind, 1000000), 0);
     leader->base.now_ns += 30 * RIG_MS;
-    cr_assert_eq(budget_for(behind, 1000000), YIELD_WINDOW_BYTES);
+    cr_assert_eq(budget_for(behind, 1000000), TRICKLE_BYTES);
 }
 
 Test(connections, keep_serving_a_follower_whose_program_waits_unless_it_lacks_much_more)
 {
     dgraft_sender_yield_note_waiting(&leader->sender, behind);
     leader->sender.flow.peers[behind].newest = (struct flow_sent){.last = 1, .bytes = KIB};
-    (void)budget_for(behind, 1500);
-    make_commits_late();
-    cr_assert_eq(budget_for(behind, 1500), 256 * KIB);
+    (void)budget_for(behind, 1200);
+    fill_link();
+    cr_assert_eq(budget_for(behind, 1200), 256 * KIB);
 
     (void)budget_for(behind, 1000000);
-    make_commits_late();
-    cr_assert_eq(budget_for(behind, 1000000), YIELD_WINDOW_BYTES);
+    fill_link();
+    cr_assert_eq(budget_for(behind, 1000000), TRICKLE_BYTES);
 }
 
 static size_t sent_bytes;
