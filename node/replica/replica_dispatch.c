@@ -71,3 +71,8 @@ void dgraft_replica_dispatch(struct dgraft_replica *replica)
     }
     dgraft_replica_leave(replica);
 }
+
+bool dgraft_replica_calls_back(void)
+{
+    return dgraft_replica_running() != NULL;
+}

@@ -194,6 +194,10 @@ void dgraft_replica_refuse(const char *why);
  * waits, but runs only when its caller resends it, about once a second. */
 void dgraft_replica_postpone(void);
 
+/* Returns whether this thread runs one of your functions for a replica, so that it must not wait for a call. It is for
+ * bindings whose language may run any code there, such as destructors. */
+bool dgraft_replica_calls_back(void);
+
 #ifdef __cplusplus
 }
 #endif

@@ -26,6 +26,36 @@ def make(dgraft):
 
 
 class Hosts(Case):
+    def test_a_destructor_in_the_first_callback_of_a_thread_does_not_wait(self) -> None:
+        output, _ = self.ends(self.program('''
+            import gc, tempfile, threading
+            class State:
+                def apply(self, command): return b''
+                def save(self): return b''
+                def load(self, data): pass
+
+            class Lease:
+                def __init__(self):
+                    self.cycle = self
+                def __del__(self):
+                    if armed and threading.get_ident() == main:
+                        Lease()
+                    elif armed:
+                        armed.clear()
+                        try:
+                            replica.submit(b'release')
+                        except RuntimeError:
+                            print('refused')
+
+            main, armed = threading.get_ident(), [True]
+            with tempfile.TemporaryDirectory() as folder, dgraft.Replica(State(), folder + '/data') as replica:
+                Lease()
+                gc.set_threshold(1, 1, 1)
+                replica.submit(b'first')
+                armed.clear()
+            '''))
+        self.assertIn('refused', output)
+
     def test_destructors_and_generators_in_a_cycle_can_still_call(self) -> None:
         self.enterContext(member(Service(), 1, 1))
         output, errors = self.ends(self.program(f'''

@@ -14,12 +14,15 @@ from concurrent.futures import Future
 from typing import Any, TypeVar
 
 from ._errors import NotDone, OpenError
+from ._library import quick_function
 from ._waiting import Gate, is_patched, original, this_thread
 
 T = TypeVar('T')
 
 THREAD_NAME = 'dgraft'
 THREAD_MAX_WAIT = 5  # seconds for each thread at the end of a subinterpreter
+
+_library_calls_back = quick_function('dgraft_replica_calls_back', ctypes.c_bool)
 
 
 def _in_subinterpreter() -> bool:
@@ -65,9 +68,9 @@ def enter_only_callback() -> None:
 
 
 def check_may_wait() -> None:
-    if calls_back():
-        raise RuntimeError('called from apply, a read or another function that a replica runs, this would wait for '
-                           'itself: call it from another thread')
+    if calls_back() or _library_calls_back():  # a destructor may run before a callback has marked its thread
+        raise RuntimeError('called from apply, a read, a destructor or another function on a thread of dgraft, this '
+                           'would wait for itself: call it from another thread')
 
 
 def may_wait_in_library() -> bool:
