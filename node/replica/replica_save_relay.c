@@ -147,7 +147,8 @@ static void save_to_queue(void *argument)
     relay->is_saved = relay->save(replica, &to);
 
     /* A program with `freeze` gets here only when its state is backed up before it is replaced. */
-    if (relay->waited_ns >= NS_PER_MS && replica->program.freeze == NULL && !atomic_load(&replica->closing)) {
+    if (relay->is_saved && relay->waited_ns >= NS_PER_MS && replica->program.freeze == NULL &&
+        !atomic_load(&replica->closing)) {
         dgraft_replica_log(replica,
                            "the program's loop has stood still for %llu ms, because `save` had to wait for the disk: "
                            "set `freeze`, so that `save` runs on a thread of its own",

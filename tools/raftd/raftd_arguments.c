@@ -105,8 +105,7 @@ static const struct argp_option options[] = {
     {"snapshot-every", OPTION_SNAPSHOT_EVERY, "N", 0,
      "Write all keys to a snapshot after every N entries, and drop the log before it (0 to 1000000000, where 0 waits "
      "for `raftctl snapshot`; default: when the log has grown by both 64 MiB and the size of the last snapshot, or "
-     "under "
-     "heavy load up to four times that size)",
+     "under heavy load up to four times that size)",
      0},
     {"snapshot-tail", OPTION_SNAPSHOT_TAIL, "N", 0,
      "Entries to keep in the log before a snapshot, for followers that lag; at most a 32nd of the disk space (1 to "

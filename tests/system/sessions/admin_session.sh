@@ -86,7 +86,7 @@ run 1 first "$one" '' off
 has 1 ab
 for command in 'status' 'transfer --timeout 0.5' "format m3 --node 3 --join $(at 1)"; do
     # shellcheck disable=SC2086 # the command has several words
-    until_fails 'admin.* off' "$raftctl" $command
+    until_fails 'admin.* must be on' "$raftctl" $command
     cat err >>out
     grep -q 'nobody answers\|there is no leader\|no leader was named' out && die "$command calls a running member absent"
 done

@@ -33,6 +33,7 @@ static atomic_size_t refused_from = SIZE_MAX; /* allocations of this size and mo
 static atomic_bool refuses_threads;
 static atomic_bool is_memory_short; /* after 4 MiB of a save, until the disk works again */
 
+/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl51-cpp): the linker's --wrap requires these names. */
 void *__real_malloc(size_t size);
 void *__real_calloc(size_t count, size_t size);
 void *__real_realloc(void *bytes, size_t size);
@@ -43,6 +44,7 @@ __typeof__(__real_malloc) __wrap_malloc;
 __typeof__(__real_calloc) __wrap_calloc;
 __typeof__(__real_realloc) __wrap_realloc;
 __typeof__(__real_pthread_create) __wrap_pthread_create;
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl51-cpp) */
 
 static _Thread_local bool is_in_save;
 

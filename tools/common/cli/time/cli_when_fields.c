@@ -99,9 +99,13 @@ static bool take_date_field(const char **at, struct cli_when_fields *out)
 
     if (!out->has_weekday && take_name(at, weekdays, 3, &parts->tm_wday)) {
         out->has_weekday = true;
-    } else if (out->has_named_day) {
+        return true;
+    }
+    if (out->has_named_day) {
         return false;
-    } else if (!has_part && take_name(at, named_days, 0, &out->days_ahead)) {
+    }
+
+    if (!has_part && take_name(at, named_days, 0, &out->days_ahead)) {
         out->has_named_day = true;
         out->days_ahead -= 1;
     } else if (!has_part && take_iso_date(at, parts)) {
