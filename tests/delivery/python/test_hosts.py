@@ -53,7 +53,7 @@ class Hosts(Case):
                 gc.set_threshold(1, 1, 1)
                 replica.submit(b'first')
                 armed.clear()
-            '''))
+            '''), 0)
         self.assertIn('refused', output)
 
     def test_destructors_and_generators_in_a_cycle_can_still_call(self) -> None:
