@@ -3,8 +3,9 @@
 #include "min_max.h"
 #include "sender_parts.h"
 
-/* A commit is late after this time. On a near link, the queue of a transfer delays it by less (delivery.h). */
-#define LATE_NS (150 * NS_PER_MS)
+/* A commit is late after this time. On a path that is shorter, a transfer at full speed soon recovers from an overflow
+ * that it has caused. */
+#define LATE_NS (50 * NS_PER_MS)
 
 /* The link holds up a follower if a heartbeat takes this much longer than usual, or a frame of entries this much longer
  * than so many round trips. */
@@ -35,19 +36,19 @@ void dgraft_commit_watch_update(struct commit_watch *watch, dgraft_index commit,
         watch->advanced_ns = now_ns;
     }
     if (commit >= watch->watched) {
-        const bool was_idle = watch->since_ns == 0;
-        watch->took_ns = was_idle || commit == last ? 0 : now_ns - watch->since_ns;
         watch->watched = last;
         watch->since_ns = commit == last ? 0 : now_ns;
     }
 }
 
+bool dgraft_commit_watch_advances(const struct commit_watch *watch, dgraft_time_ns now_ns)
+{
+    return now_ns - watch->advanced_ns < STOPPED_NS;
+}
+
 bool dgraft_commit_watch_is_late(const struct commit_watch *watch, dgraft_time_ns now_ns)
 {
-    if (watch->since_ns == 0 || now_ns - watch->advanced_ns >= STOPPED_NS) {
-        return false;
-    }
-    return dgraft_max(watch->took_ns, now_ns - watch->since_ns) > LATE_NS;
+    return watch->since_ns != 0 && now_ns - watch->since_ns > LATE_NS;
 }
 
 /* This holds until the next heartbeat is answered. */
@@ -96,7 +97,13 @@ void dgraft_sender_yield_update(struct sender *sender)
     }
 
     const dgraft_node_set before = yield->yielding;
-    yield->yielding = dgraft_commit_watch_is_late(&yield->watch, base->now_ns) ? yield->far_behind : 0;
+    if (!dgraft_commit_watch_advances(&yield->watch, base->now_ns)) {
+        yield->yielding = 0;
+    } else if (dgraft_commit_watch_is_late(&yield->watch, base->now_ns)) {
+        yield->yielding = yield->far_behind;
+    } else {
+        yield->yielding &= yield->far_behind;
+    }
     yield->trickling = yield->yielding != 0 && is_link_full(sender) ? yield->yielding : 0;
 
     const struct dgraft_transport *transport = base->options.transport;
@@ -126,24 +133,30 @@ static uint64_t link_rate(const struct sender *sender)
     return rate;
 }
 
+/* Returns how much a follower may lack without being far behind. */
+static uint64_t near_bytes(const struct sender *sender, dgraft_node_id id)
+{
+    if (dgraft_node_set_has(sender->yield.yielding, id)) {
+        return NEAR_BYTES; /* more would leave at once, overflow the queue, and set it back again */
+    }
+
+    const bool waits = sender->base->now_ns < sender->yield.peers[id].waits_until_ns;
+    const dgraft_time_ns near_ns = (waits ? WAITING_NEAR_NS : NEAR_NS) + 2 * sender->flow.peers[id].delivery.base_ns;
+    return dgraft_max(link_rate(sender) / 1000 * (near_ns / NS_PER_MS), waits ? WAITING_NEAR_BYTES : NEAR_BYTES);
+}
+
 void dgraft_sender_yield_note_entries(struct sender *sender, const struct dgraft_action_send *send)
 {
     const struct dgraft_append *append = &send->message.u.append;
-    struct sender_yield *yield = &sender->yield;
-    yield->far_behind &= ~send->receivers;
+    sender->yield.far_behind &= ~send->receivers;
     if (append->prev.index >= append->commit) {
         return;
     }
 
-    const uint64_t bytes_per_ms = link_rate(sender) / 1000;
     for (dgraft_node_set left = send->receivers; left != 0; left &= left - 1) {
         const dgraft_node_id id = dgraft_node_set_first(left);
-        const struct peer_flow *peer = &sender->flow.peers[id];
-        const bool waits = sender->base->now_ns < yield->peers[id].waits_until_ns;
-        const dgraft_time_ns near_ns = (waits ? WAITING_NEAR_NS : NEAR_NS) + 2 * peer->delivery.base_ns;
-        const uint64_t least_bytes = waits ? WAITING_NEAR_BYTES : NEAR_BYTES;
-        if (lacking_bytes(peer, append) > dgraft_max(bytes_per_ms * (near_ns / NS_PER_MS), least_bytes)) {
-            yield->far_behind |= dgraft_node_set_of(id);
+        if (lacking_bytes(&sender->flow.peers[id], append) > near_bytes(sender, id)) {
+            sender->yield.far_behind |= dgraft_node_set_of(id);
         }
     }
 }

@@ -1,6 +1,6 @@
-/* Leaves the leader's link to the commands. While commits go on but are late, a follower that is far behind *yields*,
- * whether it is sent entries or a snapshot: its fragments slow down as soon as they meet a queue. That costs little if
- * commits are late because of a distance or a disk, and the link is free.
+/* Leaves the leader's link to the commands. Once a commit is late, a follower that is far behind *yields* until it has
+ * caught up, whether it is sent entries or a snapshot: its fragments slow down as soon as they meet a queue. That costs
+ * little if commits are late because of a distance or a disk, and the link is free.
  *
  * It cannot help if the queue is short or fair, or on a connection. So while the link also holds up a follower that is
  * not behind, those that yield only *trickle*: they have one small message in flight, and rest for three times as long
@@ -22,8 +22,7 @@ struct commit_watch {
     dgraft_index commit;
     dgraft_time_ns advanced_ns; /* when the commit index last rose */
     dgraft_index watched;       /* the log's last entry at `since_ns` */
-    dgraft_time_ns since_ns;
-    dgraft_time_ns took_ns; /* for the entry that was watched before; 0: all entries were committed then */
+    dgraft_time_ns since_ns;    /* 0: all entries are committed */
 };
 
 struct peer_yield {
@@ -43,7 +42,8 @@ struct sender_yield {
 
 void dgraft_commit_watch_update(struct commit_watch *watch, dgraft_index commit, dgraft_index last,
                                 dgraft_time_ns now_ns);
-/* Returns whether commits go on, but are late. */
+/* Return whether commits go on, and whether the watched entry is late. */
+bool dgraft_commit_watch_advances(const struct commit_watch *watch, dgraft_time_ns now_ns);
 bool dgraft_commit_watch_is_late(const struct commit_watch *watch, dgraft_time_ns now_ns);
 
 /* Decides which followers yield. Call it in every turn. */

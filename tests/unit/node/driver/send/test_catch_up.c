@@ -120,11 +120,8 @@ Test(connections, give_a_follower_that_catches_up_more_than_the_load_takes)
 static void make_commits_late(void)
 {
     const dgraft_time_ns now_ns = leader->base.now_ns;
-    leader->sender.yield.watch = (struct commit_watch){.commit = leader->base.commit,
-                                                       .advanced_ns = now_ns,
-                                                       .watched = UINT64_MAX,
-                                                       .since_ns = now_ns,
-                                                       .took_ns = 1000 * RIG_MS};
+    leader->sender.yield.watch = (struct commit_watch){
+        .commit = leader->base.commit, .advanced_ns = now_ns, .watched = UINT64_MAX, .since_ns = now_ns - 100 * RIG_MS};
     dgraft_sender_yield_update(&leader->sender);
 }
 
@@ -168,6 +165,22 @@ Test(connections, keep_serving_a_follower_whose_program_waits_unless_it_lacks_mu
     (void)budget_for(behind, 1000000);
     fill_link();
     cr_assert_eq(budget_for(behind, 1000000), TRICKLE_BYTES);
+}
+
+Test(connections, let_a_follower_yield_until_it_has_nearly_caught_up)
+{
+    leader->sender.flow.peers[behind].newest = (struct flow_sent){.last = 1, .bytes = KIB};
+    dgraft_sender_yield_note_waiting(&leader->sender, behind);
+    (void)budget_for(behind, 1000000);
+    make_commits_late();
+    leader->sender.yield.watch.since_ns = 0;
+
+    (void)budget_for(behind, 1200);
+    dgraft_sender_yield_update(&leader->sender);
+    cr_assert_eq(leader->sender.yield.yielding, dgraft_node_set_of(behind));
+    (void)budget_for(behind, 1050);
+    dgraft_sender_yield_update(&leader->sender);
+    cr_assert_eq(leader->sender.yield.yielding, 0);
 }
 
 static size_t sent_bytes;

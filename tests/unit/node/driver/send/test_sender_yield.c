@@ -23,23 +23,18 @@ static unsigned run(unsigned ms, unsigned latency_ms)
     return late_ms;
 }
 
-Test(commit_watch, stays_late_from_one_watched_entry_to_the_next)
+Test(commit_watch, is_late_only_if_an_entry_waits_for_over_50_ms)
 {
-    cr_assert_eq(run(1000, 200), 1000 - 151);
+    cr_assert_eq(run(1000, 50), 0);
+    cr_assert_gt(run(1000, 200), 500);
 }
 
-Test(commit_watch, is_not_late_once_commits_are_quick_again)
-{
-    (void)run(1000, 600);
-    (void)run(100, 10);
-    cr_assert_eq(run(1000, 10), 0);
-}
-
-Test(commit_watch, is_not_late_once_commits_have_stopped)
+Test(commit_watch, notices_that_commits_have_stopped)
 {
     (void)run(1000, 200);
-    dgraft_commit_watch_update(&watch, watch.commit, last, now_ns + 2000 * MS);
-    cr_assert_not(dgraft_commit_watch_is_late(&watch, now_ns + 2000 * MS));
+    dgraft_commit_watch_update(&watch, watch.commit, last, now_ns + 1999 * MS);
+    cr_assert(dgraft_commit_watch_advances(&watch, now_ns + 1999 * MS));
+    cr_assert_not(dgraft_commit_watch_advances(&watch, now_ns + 2000 * MS));
 }
 
 Test(commit_watch, counts_no_idle_time)
