@@ -25,6 +25,8 @@
 #define WAITING_NEAR_BYTES (UINT64_C(256) * 1024)
 #define WAITING_NEAR_NS    (500 * NS_PER_MS)
 
+#define LOCAL_TRIP_NS (5 * NS_PER_MS)
+
 #define REST_TIMES  3u
 #define REST_MAX_NS NS_PER_S
 
@@ -178,6 +180,14 @@ void dgraft_sender_yield_note_delivered(struct sender *sender, dgraft_node_id id
     if (dgraft_node_set_has(sender->yield.trickling, id)) {
         peer->rests_until_ns = now_ns + dgraft_min(REST_TIMES * (now_ns - peer->sent_at_ns), REST_MAX_NS);
     }
+}
+
+/* On a fast local network, only datagrams outrun a heavy load. A slower path gets its backlog in fragments anyway. */
+bool dgraft_sender_yield_needs_fragments(const struct sender *sender, dgraft_node_id id)
+{
+    const struct sender_yield *yield = &sender->yield;
+    const bool is_local = sender->flow.peers[id].delivery.base_ns < LOCAL_TRIP_NS;
+    return dgraft_node_set_has(yield->far_behind & (is_local ? yield->trickling : yield->yielding), id);
 }
 
 bool dgraft_sender_yield_rests(const struct sender *sender, dgraft_node_id id)

@@ -56,6 +56,8 @@ void dgraft_sender_yield_note_trip(struct sender *sender, dgraft_node_id id, dgr
 /* Note that entries or a chunk have left, and that some have arrived. */
 void dgraft_sender_yield_note_sent(struct sender *sender, dgraft_node_id id);
 void dgraft_sender_yield_note_delivered(struct sender *sender, dgraft_node_id id);
+/* Returns whether a follower's entries must travel in fragments, because only those can yield. */
+bool dgraft_sender_yield_needs_fragments(const struct sender *sender, dgraft_node_id id);
 /* Returns whether a follower on a connection must be sent nothing now. The core asks again with the next heartbeat. */
 bool dgraft_sender_yield_rests(const struct sender *sender, dgraft_node_id id);
 /* Notes that a follower has forwarded a command, or has asked for a read. */
