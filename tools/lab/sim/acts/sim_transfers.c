@@ -26,6 +26,7 @@
 #define LOAD_LINK_MAX      250000u /* bytes a second; on a faster link, catching up ends too soon to delay anything */
 #define LOAD_LATENCY_NS    (1500 * NS_PER_MS)
 #define SLOW_SYNC_NS       (200 * NS_PER_MS)
+#define SLOW_COMMIT_NS     (5 * SLOW_SYNC_NS) /* what a command may take then, even if nobody catches up */
 #define SLOW_SYNC_DELAY_NS (10 * NS_PER_MS)
 
 struct transfer {
@@ -217,7 +218,7 @@ static bool finish_beside_load(struct transfer *transfer)
         if (oldest < run->operation_count) {
             longest_ns = dgraft_max(longest_ns, run->now_ns - run->operations[oldest]->begun_ns);
         }
-        if (longest_ns > LOAD_LATENCY_NS) {
+        if (longest_ns > LOAD_LATENCY_NS + (transfer->has_slow_syncs ? SLOW_COMMIT_NS : 0)) {
             return sim_check_fail(&run->check, "L-SPARE: commands wait for %s", transfer->name);
         }
         if (!go_on(transfer)) {
