@@ -1,7 +1,7 @@
 /* Leases under wrong clocks, in the healthy cluster at the end of a run. Each command renews a lease, which a program
  * measures in log time. So the log time between two commands must be the time that has really passed.
  *
- *   I-SKEW  in the act "skew", the clocks of a minority neither shorten nor prolong a lease, whoever leads, and also
+ *   I-SKEW  in the act "skew", the clocks of a minority neither shorten nor prolong a lease, under any leader, and also
  *           across a full stop
  *   L-SKEW  if all clocks are set later, the log time follows within seconds */
 #include "min_max.h"
