@@ -192,10 +192,14 @@ static void carry_out(struct dgraft_driver *driver, const struct dgraft_action *
 
 void dgraft_driver_carry_out(struct dgraft_driver *driver, const struct driver_frame *frame)
 {
-    for (uint32_t i = 0; i < driver->actions->count; i++) {
+    const bool is_routine = dgraft_actions_are_routine(driver->actions);
+    if (!is_routine) {
         dgraft_base_note_change(&driver->base);
-        dgraft_driver_note_action(driver, &driver->actions->items[i]);
-        carry_out(driver, &driver->actions->items[i], frame);
     }
-    dgraft_base_note_change(&driver->base);
+    for (uint32_t i = 0; i < driver->actions->count; i++) {
+        carry_out(driver, &driver->actions->items[i], frame);
+        if (!is_routine) { /* again, because the action may have published the status for an answer */
+            dgraft_base_note_change(&driver->base);
+        }
+    }
 }

@@ -22,6 +22,9 @@ static const char *check_wake_up(const struct dgraft_driver *driver, const struc
 {
     const struct dgraft_read *read = driver->requests.reads.indexed.first;
     const bool can_read = read != NULL && read->index <= driver->applier.applied;
+    if (dgraft_chores_find_deadline(driver) < driver->chores.deadline_ns) {
+        return "routine sets no deadline for the chores";
+    }
     if (!dgraft_driver_files_idle(driver)) {
         return NULL; /* a turn follows the write or the job */
     }

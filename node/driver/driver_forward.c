@@ -18,7 +18,7 @@ void dgraft_driver_forward(struct dgraft_driver *driver, size_t *budget)
     const struct driver_upper_layer *caller = &driver->base.calls.upper_layer;
     struct dgraft_forward own;
     if (caller->collect != NULL) {
-        (void)caller->collect(caller->context, driver);
+        driver->upper_layer_delivers = caller->collect(caller->context, driver);
     }
 
     const bool has_commands = dgraft_forwarder_has_commands(&driver->forwarder);
@@ -102,6 +102,7 @@ void dgraft_driver_serve_upper_layer(struct dgraft_driver *driver)
     }
 
     dgraft_reads_answer(&driver->requests, driver->applier.applied);
+    driver->upper_layer_delivers = false;
     if (!caller.collect(caller.context, driver)) {
         return;
     }

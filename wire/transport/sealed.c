@@ -123,6 +123,10 @@ static bool sealed_peer_address(const struct dgraft_transport *transport, dgraft
 static void sealed_flush(struct dgraft_transport *transport)
 {
     struct sealed *sealed = end_of(transport)->sealed;
+    if (is_second(end_of(transport)) && sealed->arena_used == 0) {
+        return; /* nothing was sent, and the first side's flushes do the inner transport's periodic work */
+    }
+
     sealed->inner->ops->flush(sealed->inner);
     sealed->arena_used = 0;
     follow(sealed);

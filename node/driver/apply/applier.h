@@ -319,7 +319,7 @@ void dgraft_applier_mark_state_wrong(struct applier *applier, dgraft_index first
 struct saved_digest dgraft_applier_digest_to_save(struct applier *applier);
 /* Returns whether there is such a digest, without computing it. */
 bool dgraft_applier_saves_digest(const struct applier *applier);
-/* Once a turn, after applying: reports and judges checkpoints if that is due. */
+/* A chore: reports and judges checkpoints if that is due. */
 void dgraft_applier_compare(struct applier *applier);
 dgraft_time_ns dgraft_applier_compare_at(const struct applier *applier);
 void dgraft_applier_take_report(struct applier *applier, const struct dgraft_frame *frame);

@@ -133,6 +133,9 @@ static bool run_machine(struct applier *applier, size_t commands, const struct d
         dgraft_base_end_apply(applier->base);
         dgraft_applier_resume(applier);
     }
+    if (machine->apply_durably != NULL) { /* the smallest command may have taken much of the disk */
+        dgraft_base_note_change(applier->base);
+    }
 
     const bool rolled_back = machine->extension != NULL && machine->extension->rolled_back != NULL &&
                              machine->extension->rolled_back(machine->context, &stored, &applier->unstored_batch.why);
@@ -470,8 +473,10 @@ static bool take_entry(struct applier *applier, struct apply_pass *pass, const s
     dgraft_sessions_advance(&applier->sessions, log_time_ns);
     switch (entry->kind) {
     case DGRAFT_ENTRY_NOOP:
+        dgraft_base_note_change(applier->base);
         return true;
     case DGRAFT_ENTRY_MEMBERSHIP: {
+        dgraft_base_note_change(applier->base);
         const dgraft_node_set before = dgraft_peers_applied_ids(applier->peers);
         dgraft_peers_apply_members(applier->peers, position.index, entry->payload, entry->payload_bytes);
         dgraft_applier_note_removed(applier, before);
@@ -751,8 +756,5 @@ bool dgraft_applier_yields(struct applier *applier)
                        applier->checkpoints.loaded.index != 0; /* no call may use a loaded state before its check */
     applier->yielded = !applier->yielded && !waits && applier->applied < applier->apply_limit &&
                        dgraft_log_write_state(applier->log) == WRITE_READY;
-    if (applier->yielded) {
-        dgraft_base_request_turn(applier->base);
-    }
     return applier->yielded;
 }

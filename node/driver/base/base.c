@@ -112,7 +112,6 @@ void dgraft_base_set_time(struct base *base, dgraft_time_ns now_ns, uint64_t wal
 {
     base->now_ns = dgraft_max(now_ns, base->now_ns);
     base->wall_ns = wall_ns;
-    dgraft_base_note_change(base);
     if (base->turns++ == 0) {
         atomic_store(&base->metrics.start_wall_ns, wall_ns);
     }
@@ -142,11 +141,13 @@ void dgraft_base_take_notice(struct base *base, const struct dgraft_action_notic
 void dgraft_base_set_commit(struct base *base, dgraft_index commit)
 {
     base->commit = commit;
+    atomic_store(&base->calls.commit, commit);
 }
 
 void dgraft_base_vlog(struct base *base, enum dgraft_log_level level, const char *format, va_list arguments)
 {
     char text[1024];
+    dgraft_base_note_change(base); /* routine is not worth a line */
     if (base->options.sink.log != NULL) {
         (void)vsnprintf(text, sizeof text, format, arguments);
         dgraft_base_call_log(base, level, text);

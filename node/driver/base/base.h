@@ -30,7 +30,8 @@ struct base_lines {
 struct base_callbacks {
     atomic_uintptr_t thread;     /* the thread in whose turn callbacks are made; 0: none */
     bool machine_runs;           /* the state machine is being called, and the turn is not locked */
-    bool published;              /* nothing has happened since `publish_status` was called */
+    bool published;              /* nothing unusual has happened since `publish_status` was called */
+    _Atomic dgraft_index commit; /* as of the last answer, for other threads */
     struct deferred_call *first; /* calls that wait until it has returned */
     struct deferred_call *last;
     uint32_t requests;    /* number of clients' requests among them */
@@ -76,6 +77,8 @@ struct base {
     dgraft_time_ns now_ns;
     uint64_t wall_ns;
     uint64_t turns;
+    uint64_t changes; /* calls of dgraft_base_note_change */
+    dgraft_time_ns changed_at_ns;
     uint64_t last_id;    /* of the requests that the core was given */
     dgraft_index commit; /* from the core's notices */
     bool leads;
@@ -146,7 +149,7 @@ size_t dgraft_base_chunk_bytes(const struct base *base);
 /* Returns the header for a frame of this node, without type and term. */
 struct dgraft_frame_header dgraft_base_frame_header(const struct base *base, dgraft_node_set to);
 
-/* Makes the next turn due at once. */
+/* Makes the next turn due at once, with its chores. */
 static inline void dgraft_base_request_turn(struct base *base)
 {
     base->turn_requested = true;
@@ -181,18 +184,31 @@ void dgraft_base_stop_deferring(struct base *base);
 /* Makes the calls that waited. */
 void dgraft_base_run_deferred(struct base *base);
 
-/* Notes that the status may have changed. */
+/* Notes that more has happened than commands, reads and heartbeats. The chores follow, and the next answer is preceded
+ * by a new status. */
 static inline void dgraft_base_note_change(struct base *base)
 {
     base->calls.published = false;
+    base->changes++;
+    base->changed_at_ns = base->now_ns;
 }
 
-/* Makes sure that a thread which learns of an answer finds no status from before it. */
+/* Renews the copy of the status that other threads read during a turn. */
+static inline void dgraft_base_publish_status(struct base *base)
+{
+    base->calls.published = true;
+    if (base->calls.threads.publish_status != NULL) {
+        base->calls.threads.publish_status(base->calls.threads.context);
+    }
+}
+
+/* Makes sure that a thread which learns of an answer finds no status from before it. After routine work,
+ * dgraft_driver_status_catch_up suffices. */
 static inline void dgraft_base_before_answer(struct base *base)
 {
-    if (!base->calls.published && base->calls.threads.publish_status != NULL) {
-        base->calls.published = true;
-        base->calls.threads.publish_status(base->calls.threads.context);
+    atomic_store_explicit(&base->calls.commit, base->commit, memory_order_release);
+    if (!base->calls.published) {
+        dgraft_base_publish_status(base);
     }
 }
 
@@ -218,7 +234,7 @@ static inline bool dgraft_base_has_lines(const struct base *base)
     return base->lines.first != NULL || base->lines.dropped != 0;
 }
 
-/* base_health.c. A module that finds a fault reports it here. The top files act on it in the next turn. */
+/* base_health.c. A module that finds a fault reports it here. The top files act on it with the next chores. */
 
 /* Reports stored data that is damaged. */
 void dgraft_health_notice_damage(struct base *base, const struct dgraft_why *why);

@@ -12,12 +12,14 @@ void dgraft_health_notice_damage(struct base *base, const struct dgraft_why *why
 {
     base->health.damage.noticed = true;
     base->health.damage.why = *why;
+    dgraft_base_note_change(base);
 }
 
 void dgraft_health_notice_fatal(struct base *base, const struct dgraft_why *why)
 {
     base->health.damage.fatal = true;
     base->health.damage.why = *why;
+    dgraft_base_note_change(base);
 }
 
 void dgraft_health_notice_unreadable(struct base *base, dgraft_index first, enum dgraft_status status,

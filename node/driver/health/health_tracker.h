@@ -178,7 +178,7 @@ const char *dgraft_health_tracker_check(const struct health_tracker *health_trac
 
 /* Notes what a peer's message says about the leader. */
 void dgraft_health_tracker_note_message(struct health_tracker *health_tracker, const struct dgraft_message *message);
-/* Once a turn, after receiving and applying. */
+/* A chore, also of a brief turn. */
 void dgraft_health_tracker_note_progress(struct health_tracker *health_tracker);
 /* Returns whether the state machine has applied an entry of the current term. */
 bool dgraft_health_tracker_applied_this_term(const struct health_tracker *health_tracker);

@@ -102,7 +102,7 @@ bool dgraft_quarantine_holds(const struct quarantine *quarantine);
 bool dgraft_quarantine_withholds(const struct quarantine *quarantine);
 /* Returns whether it must not be sent. That also holds if its load has differed: `save` may have the bug. */
 bool dgraft_quarantine_forbids_sending(const struct quarantine *quarantine);
-/* Once a turn, before a snapshot may begin: begins or ends the quarantine. */
+/* A chore, before a snapshot may begin: begins or ends the quarantine. */
 enum quarantine_demand dgraft_quarantine_tick(struct quarantine *quarantine, const struct quarantine_saves *saves);
 /* Follows it, when its demand is met: allows a snapshot of the wrong state if there is no other way. */
 void dgraft_quarantine_yield_if_due(struct quarantine *quarantine, const struct quarantine_saves *saves);
@@ -123,7 +123,7 @@ void dgraft_quarantine_end_publish(struct quarantine *quarantine, dgraft_index r
 /* Reads which snapshots are suspect, at a start and before a snapshot is loaded. Returns OK, or why they cannot be read. */
 enum dgraft_status dgraft_quarantine_recall(struct quarantine *quarantine, const struct dgraft_found *found,
                                             struct dgraft_why *why);
-/* Once a turn, after applying: removes the mark of a stored state that was replaced, and found to be right. */
+/* A chore: removes the mark of a stored state that was replaced, and found to be right. */
 void dgraft_quarantine_confirm(struct quarantine *quarantine);
 /* Plans a job that writes the marks of the suspect snapshots, if they have changed. Returns whether it has. */
 bool dgraft_quarantine_plan_marker(struct quarantine *quarantine);

@@ -55,6 +55,17 @@ void dgraft_requests_close(struct requests *requests)
     free(requests->reads.groups);
 }
 
+bool dgraft_requests_wait_for_step(const struct requests *requests)
+{
+    return atomic_load(&requests->inbox.waiting) != 0 || requests->proposals.queue.first != NULL ||
+           requests->reads.queue.first != NULL || requests->upgrades.asking != NULL || requests->upgrades.later != NULL;
+}
+
+bool dgraft_requests_have_operation(const struct requests *requests)
+{
+    return requests->changes.held != NULL || requests->changes.asked != NULL || requests->transfer.asked != NULL;
+}
+
 dgraft_time_ns dgraft_requests_wake_at(const struct requests *requests)
 {
     const struct pending_reads *reads = &requests->reads;

@@ -130,6 +130,10 @@ struct proposal_round {
 
 /* Returns false if there is no memory. It must be closed in any case. */
 bool dgraft_requests_open(struct requests *requests, struct sender *sender, struct peers *peers);
+/* Returns whether a change of members or a transfer is under way. */
+bool dgraft_requests_have_operation(const struct requests *requests);
+/* Returns whether a request waits that has not been passed to the core. */
+bool dgraft_requests_wait_for_step(const struct requests *requests);
 /* Passes an OUTCOME to the request that it is for. */
 void dgraft_requests_take_outcome(struct requests *requests, const struct dgraft_action_outcome *outcome);
 /* Answers everything that depended on the log, before the storage is opened again. */
@@ -149,6 +153,8 @@ uint32_t dgraft_inbox_proposals(const struct requests *requests);
 void dgraft_inbox_close(struct requests *requests);
 /* Returns whether a request waits that the next turn can handle. */
 bool dgraft_inbox_waits(const struct requests *requests);
+/* Returns whether a change of members, a transfer or a snapshot was requested, and is not taken yet. */
+bool dgraft_inbox_has_operation(const struct requests *requests);
 /* As dgraft_driver_snapshot. */
 enum dgraft_status dgraft_inbox_ask_snapshot(struct requests *requests);
 /* Returns whether a snapshot was requested, and sets the answer to the next request: BUSY if one was, otherwise
@@ -244,7 +250,7 @@ bool dgraft_proposals_set_verdict(enum session_verdict verdict, const struct ses
 
 /* requests_upgrade.c */
 
-/* Once a turn, before proposals are stepped: asks the members, and answers or releases the upgrades that wait.
+/* Before proposals are stepped: asks the members, and answers or releases the upgrades that wait.
  * `sessions` are those after entry `applied`. */
 void dgraft_upgrades_decide(struct requests *requests, dgraft_index applied, const struct sessions *sessions);
 

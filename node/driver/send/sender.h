@@ -38,6 +38,7 @@ struct sender {
     struct dgraft_event_sent reports[SENDER_REPORTS_MAX]; /* how far the newest SEND got */
     uint32_t reports_count;
     uint64_t frames_sent;
+    bool has_sent; /* frames or fragments, since the last flush */
     uint64_t asked[DGRAFT_NODE_ID_MAX + 1]; /* token of each peer's newest question; 0: none, or answered */
     struct dgraft_address fragments_to[DGRAFT_NODE_ID_MAX + 1]; /* where each peer was last sent fragments */
     pthread_mutex_t answers_lock;
@@ -60,6 +61,8 @@ void dgraft_sender_flush(struct sender *sender);
 void dgraft_sender_flush_all(struct sender *sender);
 /* The same, if an append was sent since the last flush. Call it before records are released or overwritten. */
 void dgraft_sender_flush_appends(struct sender *sender);
+/* The same, if this module has sent anything since the last flush. */
+void dgraft_sender_flush_frames(struct sender *sender);
 /* Decides which followers yield, and sends and repeats fragments if that is due. */
 void dgraft_sender_wake(struct sender *sender);
 /* Passes a fragment to one of the two sets of fragments, as dgraft_fragments_receive does. */

@@ -22,6 +22,7 @@ struct frame_sent dgraft_sender_send_frame(struct sender *sender, const struct d
     const struct base *base = sender->base;
     const bool apart = frame->to == 0 && sender->client_fragments != NULL;
     sender->frames_sent++;
+    sender->has_sent = true;
     const struct frame_sent sent =
         dgraft_frame_send(apart ? base->options.client_transport : base->options.transport,
                           apart ? sender->client_fragments : sender->fragments, base->now_ns, frame, options);

@@ -96,7 +96,7 @@ void dgraft_operate_step_saves(struct dgraft_replica *replica, struct dgraft_dri
 
 /* replica_removed.c */
 
-/* Notes whether this member was removed, and asks the others while it hears no leader. Called in each turn. */
+/* Notes whether this member was removed, and asks the others while it hears no leader. Called with each `collect`. */
 void dgraft_removed_watch(struct dgraft_replica *replica, struct dgraft_driver *driver);
 /* Answers REMOVED. */
 void dgraft_removed_serve(struct dgraft_driver *driver, const struct dgraft_request *request);

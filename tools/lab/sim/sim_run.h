@@ -488,7 +488,7 @@ void sim_node_open(struct sim_node *node);
 void sim_node_turn(struct sim_node *node);
 void sim_node_perform(struct sim_node *node);
 void sim_node_plan_turn(struct sim_node *node, uint64_t at_ns);
-/* Runs a turn as a node's loop does. Checks that an idle one sleeps no longer than a whole one would. */
+/* Runs a turn, and counts it if it does no chores. */
 void sim_turn(struct sim_run *run, struct dgraft_driver *driver, uint64_t now_ns, uint64_t wall_ns);
 enum sim_crash { SIM_CRASH_POWER = 1, SIM_CRASH_PROCESS };
 void sim_node_crash(struct sim_node *node, enum sim_crash how);

@@ -107,6 +107,7 @@ struct dgraft_udp_inbox {
     struct dgraft_udp_pool *pool;
     uint8_t *spill; /* UDP_SPILL_BATCH places, which are used only if the pool is exhausted */
     struct dgraft_udp_arrival arrivals[UDP_RECEIVE_BATCH];
+    unsigned came_before; /* messages that the last system call has received into the pool */
     unsigned first;
     unsigned count;
     uint32_t overflow_seen; /* the kernel's counter, which wraps around */

@@ -243,13 +243,9 @@ static bool work(struct rig_node *node)
 
 static void run_turn(const struct rig_cluster *cluster, struct rig_node *node)
 {
-    const bool is_wanted = !cluster->rests || dgraft_driver_wake_at(node->driver) == 0;
     const uint64_t wall_ns =
         cluster->lacks_clock ? 0 : cluster->wall_offset_ns + cluster->now_ns + (uint64_t)node->clock_error_ns;
-    if (is_wanted || dgraft_driver_idle_turn(node->driver, cluster->now_ns, wall_ns) == 0) {
-        dgraft_driver_turn(node->driver, cluster->now_ns, wall_ns);
-        node->whole_turns++;
-    }
+    dgraft_driver_turn(node->driver, cluster->now_ns, wall_ns);
 }
 
 void rig_run(struct rig_cluster *cluster, uint64_t ms)

@@ -34,7 +34,6 @@ struct rig_node {
     struct dgraft_driver_options options; /* of its next start */
     uint64_t steps;                       /* of writes and files' work */
     uint64_t disks;                       /* that were formatted for it */
-    uint64_t whole_turns;
     bool stalls;                  /* its log's writes do not end */
     bool files_stall;             /* its work on other files does not begin */
     uint64_t crash_at;            /* stops for good before this step; 0: never */
@@ -55,7 +54,6 @@ struct rig_cluster {
     uint64_t chains[RIG_COMMANDS]; /* after so many commands */
     uint64_t proposed;
     uint32_t payload_bytes;          /* of a command, at least 8 */
-    bool rests;                      /* nodes try an idle turn first */
     bool have_met;                   /* a majority elects the first leader, as with replica.h */
     bool has_connections;            /* transports say so, from a node's next start on */
     bool sealed;                     /* with a key, from a node's next start on */

@@ -19,6 +19,7 @@ static void read_status(void *context, struct dgraft_driver_status *status)
 {
     const struct sim_replica *replica = context;
     *status = replica->published;
+    dgraft_driver_status_catch_up(replica->node->driver, status);
 }
 
 static void publish_status(void *context)
@@ -29,12 +30,13 @@ static void publish_status(void *context)
 
 void sim_replica_check_status(const struct sim_replica *replica)
 {
-    const struct dgraft_driver_status *copy = &replica->published;
+    struct dgraft_driver_status copy = replica->published;
     struct dgraft_driver_status now;
+    dgraft_driver_status_catch_up(replica->node->driver, &copy);
     dgraft_driver_status(replica->node->driver, &now);
-    if (copy->core.membership.index != now.core.membership.index || copy->core.leader != now.core.leader ||
-        copy->core.commit != now.core.commit || copy->version != now.version || copy->poisoned != now.poisoned ||
-        copy->core.snapshot.position.index != now.core.snapshot.position.index) {
+    if (copy.core.membership.index != now.core.membership.index || copy.core.leader != now.core.leader ||
+        copy.core.commit != now.core.commit || copy.version != now.version || copy.poisoned != now.poisoned ||
+        copy.core.snapshot.position.index != now.core.snapshot.position.index) {
         sim_check_fail(&replica->node->run->check, "I-STATUS: node %u ends a call, and its status is from before that",
                        replica->node->id);
     }

@@ -483,26 +483,11 @@ static void note_recoveries(struct sim_node *node, const struct dgraft_driver_st
     }
 }
 
-static bool has_work(const struct dgraft_driver *driver)
-{
-    return dgraft_driver_write_ready(driver) || dgraft_driver_file_work_ready(driver);
-}
-
 void sim_turn(struct sim_run *run, struct dgraft_driver *driver, uint64_t now_ns, uint64_t wall_ns)
 {
-    const bool is_wanted = dgraft_driver_wake_at(driver) == 0;
-    const bool had_work = has_work(driver);
-    const uint64_t sleeps_until_ns = is_wanted ? 0 : dgraft_driver_idle_turn(driver, now_ns, wall_ns);
-    if (sleeps_until_ns == 0) {
-        dgraft_driver_turn(driver, now_ns, wall_ns);
-        return;
-    }
-
-    run->counts.of[SIM_COUNT_IDLE_TURN]++;
-    if (sleeps_until_ns > dgraft_driver_wake_at(driver) || had_work != has_work(driver)) {
-        (void)sim_check_fail(&run->check, "an idle turn overlooks work that is due at %llu, and sleeps until %llu",
-                             (unsigned long long)dgraft_driver_wake_at(driver), (unsigned long long)sleeps_until_ns);
-    }
+    const uint64_t chores = dgraft_driver_chores_done(driver);
+    dgraft_driver_turn(driver, now_ns, wall_ns);
+    run->counts.of[SIM_COUNT_TURN_WITHOUT_CHORES] += dgraft_driver_chores_done(driver) == chores;
 }
 
 /* Ends a node that has stopped taking part, and checks that its disk gave it a reason. */

@@ -273,7 +273,7 @@ Test(full_disks, do_not_keep_the_loop_busy_while_files_are_worked_on)
     dgraft_driver_turn(driver, later, 0);
     cr_assert_gt(dgraft_driver_wake_at(driver), later);
     atomic_store(&driver->jobs.state, JOB_IDLE);
-    cr_assert_leq(dgraft_driver_wake_at(driver), later);
+    cr_assert_leq(dgraft_chores_find_deadline(driver), later);
     rig_close(&cluster);
 }
 

@@ -48,6 +48,7 @@ static void limit_volume(struct rig_node *node)
 
     limited = node;
     set_foreign_bytes(0);
+    dgraft_base_request_turn(&node->driver->base);
     rig_run(&cluster, 1);
 }
 

@@ -38,7 +38,6 @@ static void commit_rarely(unsigned commands)
 static void open_cluster(void)
 {
     rig_open(&cluster, RIG_NODES, 0, 10, 1000);
-    cluster.rests = true;
     rig_start_all(&cluster);
     (void)rig_lead(&cluster);
     rig_run(&cluster, 200);

@@ -11,6 +11,7 @@ static struct rig_cluster cluster;
 static struct rig_node *leader;
 static dgraft_time_ns write_ns;
 static dgraft_time_ns spent_ns;          /* in all writes */
+static dgraft_time_ns paused_ns;         /* between them */
 static bool has_listened[RIG_NODES + 1]; /* during the last write of new entries */
 
 static dgraft_time_ns look_at_clock(void *context)
@@ -22,7 +23,7 @@ static dgraft_time_ns look_at_clock(void *context)
             has_listened[node->id] = dgraft_driver_listens_while_writing(node->driver);
         }
     }
-    return cluster.now_ns + spent_ns;
+    return RIG_MS + spent_ns + paused_ns;
 }
 
 static void begin(uint32_t count)
@@ -88,6 +89,18 @@ Test(listening, ends_under_heavy_load)
     cr_assert(leader_listens(8, SLOW_NS));
     cr_assert_not(leader_listens(9, SLOW_NS));
     cr_assert_not(leader_listens(1, SLOW_NS));
+}
+
+Test(listening, is_not_for_a_command_after_a_pause)
+{
+    begin(3);
+    (void)leader_listens(1, SLOW_NS);
+    (void)leader_listens(1, SLOW_NS);
+    paused_ns += 2 * SLOW_NS;
+    cr_assert(leader_listens(1, SLOW_NS));
+    paused_ns += 8 * SLOW_NS;
+    cr_assert_not(leader_listens(1, SLOW_NS));
+    cr_assert(leader_listens(1, SLOW_NS));
 }
 
 Test(listening, is_not_for_followers)

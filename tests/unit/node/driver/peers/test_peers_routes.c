@@ -217,7 +217,6 @@ static dgraft_node_id move_needed_follower(void)
     deliver_from("nat0"); /* the first doubt about the address in use begins the wait for the listed one */
     rig_run(&cluster, 5000);
     rig_kill(&cluster, moved % 3 + 1, NULL, NULL);
-    cluster.rests = true;
     rig_run(&cluster, 1000);
     cr_assert_eq(rig_lead(&cluster), leader);
     await_heartbeat();

@@ -38,7 +38,6 @@ static void run_for_ten_seconds(void)
 static void begin(void)
 {
     rig_open(&cluster, 3, 20, 2, 1000);
-    cluster.rests = true;
 }
 
 static void end(void)

@@ -555,6 +555,7 @@ Test(snapshots, whose_file_is_gone_are_made_again)
     name_newest(leader, path);
     cr_assert_eq(fs->ops->unlink(fs, path), 0);
     cluster.nodes[leader].driver->base.options.scrub_bytes_per_s = UINT64_C(1) << 30;
+    dgraft_base_note_change(&cluster.nodes[leader].driver->base);
     rig_run(&cluster, 500);
     check_replaced(leader);
     rig_close(&cluster);

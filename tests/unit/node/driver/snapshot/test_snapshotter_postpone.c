@@ -161,6 +161,7 @@ static void stage_parts(uint64_t bytes)
     static const struct dgraft_machine_extension extension = {.footprint = &footprint};
     footprint.staged_bytes = bytes;
     cluster.nodes[1].driver->base.options.machine.extension = &extension;
+    dgraft_base_note_change(&cluster.nodes[1].driver->base); /* as the command does that changes a footprint */
 }
 
 Test(postponed_snapshots, wait_for_the_end_of_a_large_commit_but_not_for_ever)

@@ -1,0 +1,175 @@
+/* Decides when a turn does its chores (driver_turn.c). A node that has slept finds the processor's caches cold, so asking
+ * every module for work would cost more than the command that has woken it.
+ *
+ * Commands, reads and heartbeats are *routine*. While a healthy node does nothing else, its chores are due when a
+ * module's deadline has come, or when the time, the entries or the bytes since the last chores have reached a limit.
+ * From two thirds of a limit on, they take the first turn that no command waits for.
+ *
+ * Anything else is unusual, so a new frame or action is safe by default. The chores then run in every turn for a while,
+ * because some modules look only every so often. */
+#include "driver_top.h"
+#include "min_max.h"
+
+#define INTERVAL_MAX_NS (300 * NS_PER_MS)
+#define ENTRIES_MAX     128u
+#define BYTES_MAX       (64u * 1024)
+
+/* A snapshot may begin late by this part of `snapshot_log_bytes`. */
+#define SNAPSHOT_LATE_PART 16u
+
+static bool is_routine_message(unsigned type)
+{
+    return type == DGRAFT_MESSAGE_APPEND || type == DGRAFT_MESSAGE_APPEND_ACK || type == DGRAFT_MESSAGE_READ_REQUEST ||
+           type == DGRAFT_MESSAGE_READ_ANSWER;
+}
+
+bool dgraft_frame_is_routine(const struct dgraft_frame *frame)
+{
+    switch (frame->header.type) {
+    case DGRAFT_FRAME_FORWARD:
+    case DGRAFT_FRAME_FORWARD_ACK:
+    case DGRAFT_FRAME_REPORT:
+    case DGRAFT_FRAME_CLIENT_REQUEST: /* whatever else its handler asks of the driver is noticed there */
+        return true;
+    case DGRAFT_FRAME_CONSENT:
+        return frame->consent.kind == DGRAFT_CONSENT_CLOCK || frame->consent.kind == DGRAFT_CONSENT_COMMIT;
+    default:
+        return is_routine_message(frame->header.type);
+    }
+}
+
+static bool is_routine_action(const struct dgraft_action *action)
+{
+    if (action->kind == DGRAFT_ACTION_SEND) {
+        return is_routine_message(action->u.send.message.type);
+    }
+    if (action->kind == DGRAFT_ACTION_WRITE) {
+        const struct dgraft_action_write *write = &action->u.write;
+        return !write->state && write->made != DGRAFT_ENTRY_NOOP && write->made != DGRAFT_ENTRY_MEMBERSHIP;
+    }
+    if (action->kind == DGRAFT_ACTION_NOTICE) {
+        return action->u.notice.kind == DGRAFT_NOTICE_COMMIT;
+    }
+    return action->kind == DGRAFT_ACTION_APPLY || action->kind == DGRAFT_ACTION_ACCEPTED ||
+           action->kind == DGRAFT_ACTION_READ_READY;
+}
+
+bool dgraft_actions_are_routine(const struct dgraft_actions *actions)
+{
+    for (uint32_t i = 0; i < actions->count; i++) {
+        if (!is_routine_action(&actions->items[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Some notices must be repeated within an election timeout. */
+static dgraft_time_ns interval_ns(const struct dgraft_driver *driver)
+{
+    return dgraft_min(driver->base.options.core.election_timeout_ns, INTERVAL_MAX_NS);
+}
+
+static uint64_t two_thirds(uint64_t limit)
+{
+    return limit - limit / 3;
+}
+
+/* Returns whether something has begun that only chores continue. */
+static bool is_unsettled(const struct dgraft_driver *driver)
+{
+    const struct health *health = &driver->base.health;
+    if (driver->base.now_ns < driver->base.changed_at_ns + two_thirds(interval_ns(driver))) {
+        return true;
+    }
+    if (driver->health_tracker.watch.cause != HEALTH_CAUSE_NONE || driver->forwarder.leader == 0 || health->poisoned ||
+        health->reopen_wanted || health->reluctant || health->reported_full) {
+        return true;
+    }
+    if (!dgraft_jobs_idle(&driver->jobs) || dgraft_snapshotter_has_work(&driver->snapshotter)) {
+        return true;
+    }
+    return dgraft_requests_have_operation(&driver->requests) || driver->peers.handover_intent.with != 0;
+}
+
+dgraft_time_ns dgraft_chores_find_deadline(const struct dgraft_driver *driver)
+{
+    dgraft_time_ns at = dgraft_log_hold_wake_at(&driver->log);
+    at = dgraft_min(at, dgraft_applier_compare_at(&driver->applier));
+    at = dgraft_min(at, dgraft_compactor_wake_at(&driver->compactor));
+    at = dgraft_min(at, dgraft_snapshotter_wake_at(&driver->snapshotter));
+    at = dgraft_min(at, dgraft_scrubber_wake_at(&driver->scrubber));
+    at = dgraft_min(at, driver->peers.admission.handshake_at_ns);
+    if (driver->leaving.until_ns > driver->base.now_ns) {
+        at = dgraft_min(at, driver->leaving.until_ns);
+    }
+
+    /* Not while files are being worked on: the end of that work wakes the loop, and until then nothing could be
+     * done. */
+    const bool resumes = driver->health_tracker.stop.resume_at_ns != 0 && dgraft_driver_files_idle(driver);
+    return resumes ? dgraft_min(at, driver->health_tracker.stop.resume_at_ns) : at;
+}
+
+void dgraft_chores_note_done(struct dgraft_driver *driver)
+{
+    driver->chores = (struct driver_chores){
+        .is_unsettled = is_unsettled(driver),
+        .done_at_ns = driver->base.now_ns,
+        .deadline_ns = dgraft_chores_find_deadline(driver),
+        .applied = driver->applier.applied,
+        .entries_max = dgraft_min(ENTRIES_MAX, dgraft_snapshotter_entries_left(&driver->snapshotter)),
+        .written_bytes = driver->log.writing.total_bytes,
+        .count = driver->chores.count + 1};
+}
+
+/* Returns whether a module or another thread needs the chores now. */
+static bool are_requested(const struct dgraft_driver *driver)
+{
+    return driver->base.turn_requested || dgraft_inbox_has_operation(&driver->requests) ||
+           atomic_load(&driver->leaving.asked) || dgraft_log_nears_end(&driver->log);
+}
+
+static uint64_t bytes_max(const struct dgraft_driver *driver)
+{
+    const uint64_t snapshot_bytes = driver->base.options.snapshot_log_bytes;
+    return snapshot_bytes != 0 ? dgraft_min(BYTES_MAX, snapshot_bytes / SNAPSHOT_LATE_PART) : BYTES_MAX;
+}
+
+/* The chores of a turn delay the write that it has planned, and the datagrams that arrive meanwhile. */
+static bool has_waiting_command(const struct dgraft_driver *driver)
+{
+    if (dgraft_log_write_state(&driver->log) != WRITE_IDLE || dgraft_forwarder_has_commands(&driver->forwarder)) {
+        return true;
+    }
+    return driver->base.leads && driver->base.commit + 1 < driver->log.cache.end;
+}
+
+bool dgraft_chores_are_due(const struct dgraft_driver *driver)
+{
+    const struct driver_chores *chores = &driver->chores;
+    const dgraft_time_ns now_ns = driver->base.now_ns;
+    if (!dgraft_driver_is_routine(driver) || now_ns >= chores->deadline_ns || are_requested(driver)) {
+        return true;
+    }
+
+    const dgraft_time_ns passed_ns = now_ns - chores->done_at_ns;
+    const uint64_t entries = driver->applier.applied - chores->applied;
+    const uint64_t bytes = driver->log.writing.total_bytes - chores->written_bytes;
+    if (passed_ns >= interval_ns(driver) || entries >= chores->entries_max || bytes >= bytes_max(driver)) {
+        return true;
+    }
+
+    const bool is_near = passed_ns >= two_thirds(interval_ns(driver)) || entries >= two_thirds(ENTRIES_MAX) ||
+                         bytes >= two_thirds(BYTES_MAX) || now_ns >= driver->applier.checkpoints.report_at_ns;
+    return is_near && !has_waiting_command(driver);
+}
+
+/* Mere time wakes no node for its chores, but the last entries of a lone member may have made a snapshot due. */
+dgraft_time_ns dgraft_chores_wake_at(const struct dgraft_driver *driver)
+{
+    const struct driver_chores *chores = &driver->chores;
+    if (driver->applier.applied == chores->applied) {
+        return chores->deadline_ns;
+    }
+    return dgraft_min(chores->deadline_ns, chores->done_at_ns + interval_ns(driver));
+}
