@@ -4,12 +4,13 @@ dgraft_component(core INCLUDE include SOURCES
     election/campaign.c election/deadlines.c election/quorum.c election/recv_timeout_now.c election/recv_vote_reply.c
     election/leader_crash.c election/recv_vote_request.c election/role.c election/transfer.c
     replication/inflight.c replication/on_sent.c replication/peer_lag.c replication/propose.c
-    replication/recv_append.c replication/recv_append_reply.c replication/replicate.c replication/thrift.c
+    replication/quiet.c replication/recv_append.c replication/recv_append_reply.c replication/replicate.c
+    replication/thrift.c
     membership/change.c membership/members.c membership/peers.c membership/removed.c membership/own_membership.c
     membership/rolled_back.c
     snapshots/compact.c snapshots/install.c snapshots/recv_snapshot_chunk.c snapshots/snapshot_donor.c
     snapshots/snapshot_send.c
-    probes/probe_timer.h
+    probes/probe_timer.h probes/skipped_heartbeats.h
     reads/follower_reads.c reads/lease.c reads/reads.c
     repair/disk_alarm.c repair/recv_fetch.c repair/recv_fetch_answer.c repair/repair.c
     checks/adopt.c checks/broken.c checks/core_check.c checks/core_check_snapshot.c checks/core_check_step.c)

@@ -63,7 +63,7 @@ __attribute__((no_builtin("memcmp"))) static int compare_memory(const void *a, c
 file(READ "${top}/core/CMakeLists.txt" listed)
 string(REGEX MATCH "dgraft_component\\([^)]*" listed "${listed}")
 string(REGEX MATCHALL "[a-z0-9_/]+\\.c" sources "${listed}")
-append_files(source checks/check.h probes/probe_timer.h state.h parts.h ${sources})
+append_files(source checks/check.h probes/probe_timer.h probes/skipped_heartbeats.h state.h parts.h ${sources})
 
 file(WRITE "${CMAKE_CURRENT_BINARY_DIR}/dgraft_core.h" "${header}")
 file(WRITE "${CMAKE_CURRENT_BINARY_DIR}/dgraft_core.c" "${source}")

@@ -77,7 +77,9 @@ static const struct argp_option options[] = {
     {"election-timeout", OPTION_ELECTION, "MS", 0,
      "Campaign after one to two times this long without a leader (10ms to 1m; 300ms)", 0},
     {"heartbeat", OPTION_HEARTBEAT, "MS", 0,
-     "Longest time between a leader's messages (less than half of the election timeout; default: a sixth of it)", 0},
+     "Time between a leader's heartbeats; an idle one may skip every other (less than half of the election timeout; "
+     "default: a sixth of it)",
+     0},
     {"no-early-election", OPTION_NO_EARLY_ELECTION, NULL, 0,
      "Ignore reports that the leader's port is closed, as from a firewall that rejects datagrams while it reloads", 0},
     {"leaders", OPTION_LEADERS, "ID,...", 0,

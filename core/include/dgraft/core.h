@@ -34,7 +34,8 @@ struct dgraft_config {
      * a random number, or `starts << 8 | self` with a count of starts that is durable before START. */
     uint64_t seed;
     dgraft_time_ns election_timeout_ns; /* a node campaigns after 1 to 2 times this long without a leader [§3.4] */
-    /* Time between a leader's heartbeats; less than half of election_timeout_ns. */
+    /* Time between a leader's heartbeats; less than half of election_timeout_ns. If it is at most a sixth, and there are no
+     * leases, an idle leader whose peers all answer skips every other one. */
     dgraft_time_ns heartbeat_interval_ns;
     /* How many runs (consecutive entries of one term) the core remembers, 8 to 65536. It keeps the newest; each takes
      * 16 bytes. */

@@ -167,7 +167,8 @@ static void fill_options(struct sim_node *node, struct dgraft_driver_options *op
     options->core.uncommitted_bytes_max = 262144;
     options->core.entry_bytes_max = 65536;
     options->core.election_timeout_ns = run->election_timeout_ns;
-    options->core.heartbeat_interval_ns = run->election_timeout_ns / 5;
+    options->core.heartbeat_interval_ns =
+        run->election_timeout_ns / (run->options.seed % 2 == 0 ? 5 : 6); /* 6: some are skipped */
     options->core.lease_drift_ppm = run->plan.leases ? 2 * run->plan.drift_ppm + 1 : 0;
     options->core.write_stall_ns = run->plan.write_stall_ns;
     options->core.lag_notice_entries = run->plan.lag_entries;

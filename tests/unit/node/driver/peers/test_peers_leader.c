@@ -103,6 +103,22 @@ Test(leader_crash, an_idle_cluster_sends_no_probes_and_notices_a_missing_heartbe
     cr_assert(replaced_within(55));
 }
 
+Test(leader_crash, a_quiet_leader_is_not_probed_for_the_heartbeats_that_it_skips)
+{
+    for (dgraft_node_id id = 1; id <= RIG_NODES; id++) {
+        cluster.nodes[id].options.core.heartbeat_interval_ns = 25 * RIG_MS;
+    }
+    start();
+    for (unsigned pause_ms = 10; pause_ms < 200; pause_ms += 13) {
+        rig_run(&cluster, pause_ms);
+        rig_commit(&cluster, 1);
+    }
+    rig_run(&cluster, 1000);
+    cr_assert_eq(ports[first].probes + ports[second].probes, 0u);
+    rig_kill(&cluster, leader, NULL, NULL);
+    cr_assert(replaced_within(75));
+}
+
 Test(leader_crash, a_leader_with_rarer_heartbeats_is_not_probed_for_long)
 {
     cluster.nodes[1].options.core.heartbeat_interval_ns = 60 * RIG_MS;
