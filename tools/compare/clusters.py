@@ -25,6 +25,7 @@ class Load(NamedTuple):
     spread: int = 0  # percent
     outstanding: int = 256  # 0: the cluster is idle
     rate: int = 0  # commands a second; 0: as many as possible
+    at_follower: bool = False  # only dgraft: cowsql/raft takes commands at its leader
 
 
 class Round(NamedTuple):
@@ -117,10 +118,12 @@ class Cluster:
         return sum(processor_seconds(member.process.pid) for member in self.members)
 
     def try_round(self, load: Load, warm: float, seconds: float) -> Round:
-        leader = self.leader()
+        member = leader = self.leader()
+        if load.at_follower and self.name == 'dgraft':
+            member = next(other for other in self.members if other is not leader)
         kernel, members, begun = kernel_seconds(), self.member_seconds(), time.monotonic()
-        leader.send(load, warm, seconds)
-        _, failed, count, p50_ns, p99_ns = leader.receive(warm + seconds)
+        member.send(load, warm, seconds)
+        _, failed, count, p50_ns, p99_ns = member.receive(warm + seconds)
         time.sleep(max(0, begun + warm + seconds - time.monotonic()))
         used, passed = self.member_seconds() - members, time.monotonic() - begun
         used += sum(after - kernel.get(pid, 0) for pid, after in kernel_seconds().items())

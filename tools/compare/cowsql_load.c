@@ -9,8 +9,6 @@
 #include <string.h>
 #include <sys/stat.h>
 
-enum { HEARTBEAT_MS = 50 }; /* dgraft's default; that of cowsql/raft is 100 */
-
 static uv_loop_t loop;
 static struct raft member;
 static struct raft_apply requests[LOAD_OUTSTANDING_MAX];
@@ -62,7 +60,6 @@ void engine_open(const char *directory, unsigned id, unsigned port)
     load_require(raft_uv_init(&io, &loop, directory, &transport) == 0, "raft_uv_init");
     load_require(raft_init(&member, &io, &machine, id, address) == 0, "raft_init");
     load_require(raft_bootstrap(&member, &members) == 0, "raft_bootstrap");
-    raft_set_heartbeat_timeout(&member, HEARTBEAT_MS);
     raft_set_snapshot_threshold(&member, 100000);
     raft_set_snapshot_trailing(&member, 10000);
     raft_uv_set_connect_retry_delay(&io, 100);

@@ -1,6 +1,6 @@
 /* One member of a compared cluster:   PROGRAM DIRECTORY ID PORT
  *
- * Member N listens on 127.0.0.1, at PORT + N. tools/compare/run starts three, sends orders to the leader's standard
+ * Member N listens on 127.0.0.1, at PORT + N. tools/compare/run starts three, sends orders to one's standard
  * input, and reads an outcome for each. load.c does that and keeps the figures, in the same way for both libraries.
  * Each library's own file defines the functions whose names begin with engine_. */
 #ifndef COMPARE_LOAD_H
