@@ -3,7 +3,7 @@ dgraft_component(core INCLUDE include SOURCES
     log/commit.c log/log_match.c log/term_runs.c log/uncommitted.c log/write_queue.c
     election/campaign.c election/deadlines.c election/quorum.c election/recv_timeout_now.c election/recv_vote_reply.c
     election/leader_crash.c election/recv_vote_request.c election/role.c election/transfer.c
-    replication/inflight.c replication/on_sent.c replication/peer_lag.c replication/propose.c
+    replication/early_commit.c replication/inflight.c replication/on_sent.c replication/peer_lag.c replication/propose.c
     replication/quiet.c replication/recv_append.c replication/recv_append_reply.c replication/replicate.c
     replication/thrift.c
     membership/change.c membership/members.c membership/peers.c membership/removed.c membership/own_membership.c

@@ -114,6 +114,9 @@ void dgraft_core_receive(struct step *step)
     case DGRAFT_MESSAGE_READ_ANSWER:
         dgraft_core_recv_read_answer(step, message);
         return;
+    case DGRAFT_MESSAGE_LEADER_STORED:
+        dgraft_core_recv_leader_stored(step, message);
+        return;
     case DGRAFT_MESSAGE_SNAPSHOT_CHUNK:
         if (receive_chunk(step, counts, message)) {
             return;

@@ -71,6 +71,9 @@ static enum dgraft_status dispatch(struct step *step)
     case DGRAFT_EVENT_PEER_STARTED:
         dgraft_core_peer_started(step);
         return DGRAFT_OK;
+    case DGRAFT_EVENT_EARLY_COMMIT:
+        dgraft_core_early_commit_allow(step);
+        return DGRAFT_OK;
     case DGRAFT_EVENT_LEADER_PORT:
         dgraft_core_leader_port(step);
         return DGRAFT_OK;

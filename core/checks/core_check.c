@@ -211,7 +211,10 @@ static bool rolled_back(const struct dgraft_core *core)
 static const char *check_leader(const struct dgraft_core *core)
 {
     if (core->role != DGRAFT_ROLE_LEADER) {
-        return NULL;
+        return core->announced != 0 || core->early_committers != 0 ? "announcements end with the leadership" : NULL;
+    }
+    if (core->announced > core->durable) {
+        return "what a leader has announced is durable";
     }
     if (!dgraft_core_state_durable(core)) {
         return "a leader's term and vote are durable";

@@ -139,6 +139,14 @@ static const char *check_members(const struct dgraft_core *before, const struct 
     return adjacent(old, new) ? NULL : "majorities of one membership and the next meet";
 }
 
+/* Returns whether a follower's commit index is an entry of this term that both its leader and it have stored. */
+static bool is_early_commit(const struct dgraft_core *core)
+{
+    const bool is_stored_here = core->commit <= core->durable && core->commit <= core->verified && !core->repairing;
+    return core->commit <= core->leader_stored && is_stored_here &&
+           dgraft_core_term_at(core, core->commit) == core->term;
+}
+
 static const char *check_commit_event(const struct dgraft_core *before, const struct dgraft_core *after,
                                       const struct dgraft_event *event)
 {
@@ -149,6 +157,9 @@ static const char *check_commit_event(const struct dgraft_core *before, const st
     /* These rules are for followers. A leader may commit and then step down in one step. */
     const bool led = before->role == DGRAFT_ROLE_LEADER && after->term == before->term;
     if (led || after->role == DGRAFT_ROLE_LEADER) {
+        return NULL;
+    }
+    if (is_early_commit(after)) {
         return NULL;
     }
     if (event->kind == DGRAFT_EVENT_SNAPSHOT_RECEIVED) {
@@ -162,7 +173,7 @@ static const char *check_commit_event(const struct dgraft_core *before, const st
                    : "the answer to a read commits only verified entries up to its index";
     }
     if (event->kind != DGRAFT_EVENT_RECEIVE || event->u.receive.type != DGRAFT_MESSAGE_APPEND) {
-        return "a follower learns of a commit from an append, a read or a snapshot only";
+        return "a follower learns of a commit from an append, a read, a snapshot or what its leader has stored";
     }
 
     const struct dgraft_append *append = &event->u.receive.u.append;
@@ -170,6 +181,22 @@ static const char *check_commit_event(const struct dgraft_core *before, const st
         return "a follower commits no further than leader and append say";
     }
     return NULL;
+}
+
+static const char *check_announcement(const struct dgraft_core *core, const struct dgraft_action_send *send)
+{
+    const dgraft_index index = send->message.u.leader_stored.index;
+    if (core->role != DGRAFT_ROLE_LEADER || index > core->durable || index < core->term_start) {
+        return "a leader announces a durable entry of its own term";
+    }
+    if (dgraft_node_set_count(send->receivers) != 1 || (send->receivers & core->early_committers) == 0) {
+        return "an announcement goes to one follower, which the host has named";
+    }
+    if (core->membership.index > core->commit ||
+        !dgraft_core_decides(core, send->receivers | dgraft_node_set_of(core->config.self))) {
+        return "an announcement goes to a follower that is a majority of a committed membership with the leader";
+    }
+    return index <= core->announced ? NULL : "a leader remembers what it has announced";
 }
 
 static const char *check_send(const struct dgraft_core *after, const struct dgraft_action_send *send)
@@ -206,9 +233,12 @@ static const char *check_send(const struct dgraft_core *after, const struct dgra
         return after->role == DGRAFT_ROLE_LEADER && after->lease_void ? NULL
                                                                       : "a leader hands over, and has no lease then";
     case DGRAFT_MESSAGE_READ_ANSWER:
-        return after->role == DGRAFT_ROLE_LEADER && after->commit >= after->term_start
-                   ? NULL
-                   : "a follower's read is answered by a leader that has committed in its term";
+        if (after->role != DGRAFT_ROLE_LEADER || after->commit < after->term_start) {
+            return "a follower's read is answered by a leader that has committed in its term";
+        }
+        return send->message.u.read_answer.index <= after->commit ? NULL : "the index for a read is committed";
+    case DGRAFT_MESSAGE_LEADER_STORED:
+        return check_announcement(after, send);
     case DGRAFT_MESSAGE_READ_REQUEST:
         return send->receivers == dgraft_node_set_of(after->leader) ? NULL : "a follower asks its leader";
     case DGRAFT_MESSAGE_SNAPSHOT_CHUNK:
@@ -266,6 +296,9 @@ static const char *check_read(const struct dgraft_core *before, const struct dgr
     }
     if (ready->lease_until_ns != 0 && ready->lease_until_ns <= after->now_ns) {
         return "a read is not answered under a lease that is over";
+    }
+    if (ready->index > after->commit) {
+        return "the index for a read is committed";
     }
     return led || after->commit >= after->term_start ? NULL
                                                      : "a read is answered by a leader that has committed in its term";

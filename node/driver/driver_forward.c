@@ -1,10 +1,20 @@
 /* Steps the commands that members forward, this node's own among them, and serves the layer above the node. */
 #include "driver_top.h"
 
+static void update_early_commit(struct dgraft_driver *driver, dgraft_node_id id)
+{
+    const dgraft_time_ns stalled_ns = driver->health_tracker.stalls.of[id].stalled_ns;
+    struct dgraft_event event;
+    if (dgraft_forwarder_early_commit_event(&driver->forwarder, id, stalled_ns, &event)) {
+        dgraft_driver_step(driver, &event);
+    }
+}
+
 static void append_items(struct dgraft_driver *driver, dgraft_node_id from, const struct dgraft_forward *forward)
 {
     struct dgraft_event event;
     dgraft_forwarder_begin_intake(&driver->forwarder, from, forward);
+    update_early_commit(driver, from);
     while (dgraft_forwarder_next_event(&driver->forwarder, &event)) {
         if (driver->recorder.flight != NULL) {
             dgraft_forwarder_add_checksums(&driver->forwarder);

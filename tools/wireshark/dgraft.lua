@@ -28,6 +28,7 @@ local MESSAGES = {
     [16] = {"READ_REQUEST", {"token", 8}},
     [17] = {"READ_ANSWER", {"token", 8}, {"index", 8}},
     [18] = {"ABOUT", {"birth", 8}, {"knows_store", 8}, {"understands", 4}, {"instance", 4}, {"settled", 4}, {"asks", 4}},
+    [19] = {"LEADER_STORED", {"index", 8}, {"receiver_store", 8}},
     [24] = {"FORWARD", {"stream", 8}, {"sent_at", 8}, {"offset", 8}, {"after", 8}},
     [25] = {"FORWARD_ACK", {"stream", 8}, {"sent_at", 8}, {"offset", 8}, {"state", 4}, {"keeps_early", 4}},
     [26] = {"REPORT", {"first", 8}, {"last", 8}, {"results", 8}, {"digest", 8}, {"has_digest", 4}, {"instance", 4}, {"version", 4}, {"-", 4}},

@@ -55,6 +55,7 @@ _Static_assert((int)NUMBER_SNAPSHOT_CHUNK == (int)DGRAFT_MESSAGE_SNAPSHOT_CHUNK,
 _Static_assert((int)NUMBER_SNAPSHOT_ACK == (int)DGRAFT_MESSAGE_SNAPSHOT_ACK, "messages.def and message.h");
 _Static_assert((int)NUMBER_FETCH == (int)DGRAFT_MESSAGE_FETCH, "messages.def and message.h");
 _Static_assert((int)NUMBER_FETCH_ANSWER == (int)DGRAFT_MESSAGE_FETCH_ANSWER, "messages.def and message.h");
+_Static_assert((int)NUMBER_LEADER_STORED == (int)DGRAFT_MESSAGE_LEADER_STORED, "messages.def and message.h");
 _Static_assert((int)NUMBER_ABOUT == (int)DGRAFT_FRAME_ABOUT, "messages.def and frame.h");
 _Static_assert((int)NUMBER_FORWARD == (int)DGRAFT_FRAME_FORWARD, "messages.def and frame.h");
 _Static_assert((int)NUMBER_FORWARD_ACK == (int)DGRAFT_FRAME_FORWARD_ACK, "messages.def and frame.h");

@@ -50,7 +50,7 @@ static inline bool dgraft_frame_is_client(uint16_t type)
 /* Returns whether the type is one of enum dgraft_message_type. */
 static inline bool dgraft_frame_is_message(uint16_t type)
 {
-    return type < DGRAFT_FRAME_ABOUT;
+    return type < DGRAFT_FRAME_FORWARD && type != DGRAFT_FRAME_ABOUT;
 }
 
 /* Returns the struct in a decoded frame that holds the fields of its type. */

@@ -197,7 +197,8 @@ struct dgraft_core_status {
     bool poisoned;
     bool disk_alarm;                /* the disk is short of space, or a write takes too long */
     dgraft_node_id transfer_target; /* the node that is to become the leader; 0: no transfer is in progress */
-    /* When the leader's read lease ends, which may be in the past; 0: there is no lease. */
+    /* When the leader's read lease ends, which may be in the past; 0: there is no lease. After EARLY_COMMIT a lease does
+     * not make `commit` a valid index for a read: step READ. */
     dgraft_time_ns lease_until_ns;
     /* This node has lost its term, vote or log tail. It does not vote, and its acknowledgements are ignored, until the
      * membership names its new disk id. */

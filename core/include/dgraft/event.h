@@ -32,7 +32,8 @@ enum dgraft_event_kind {
     DGRAFT_EVENT_DISK = 17,              /* the disk has become short of space, or has enough again */
     DGRAFT_EVENT_LEADER_PORT = 18,       /* the leader's port is reported closed, or that report is withdrawn */
     DGRAFT_EVENT_RELUCTANCE = 19,        /* sets whether this node should lead only if no other can */
-    DGRAFT_EVENT_PEER_STARTED = 20       /* a peer's process may have just started */
+    DGRAFT_EVENT_PEER_STARTED = 20,      /* a peer's process may have just started */
+    DGRAFT_EVENT_EARLY_COMMIT = 21       /* sets which followers may commit the entries that they forward */
 };
 
 /* START describes the disk. Everything that it reports must be durable, and all pointers are borrowed for the call.
@@ -182,6 +183,16 @@ struct dgraft_event_peer_started {
     dgraft_node_id peer; /* the node that has started; the event is ignored unless it is another member */
 };
 
+/* EARLY_COMMIT, which is optional, saves a round trip for entries that are proposed with an `origin`. If that follower
+ * is in `followers`, and is a majority together with the leader, it is sent LEADER_STORED instead of a commit notice.
+ * It may then apply an entry before the leader knows of the commit. READ allows for that, but the leader's commit index
+ * does not. Only a leader accepts the event, and each leadership begins with an empty set. */
+struct dgraft_event_early_commit {
+    /* Followers whose hosts decode LEADER_STORED. Leave out those that are short of disk space or stalled, because reads
+     * wait until the announced entries are committed. */
+    dgraft_node_set followers;
+};
+
 /* LEADER_PORT, which is optional, lets followers replace a crashed leader before the election timeout. Report `closed`
  * only on evidence that the leader's process has ended, never because it is silent. Look for such evidence when a
  * heartbeat is overdue, and when a PRE_VOTE_REQUEST arrives. The follower forgets its leader, and begins a pre-vote or
@@ -261,6 +272,7 @@ struct dgraft_event {
         struct dgraft_event_leader_port leader_port;
         struct dgraft_event_reluctance reluctance;
         struct dgraft_event_peer_started peer_started;
+        struct dgraft_event_early_commit early_commit;
     } u;
 };
 

@@ -13,7 +13,7 @@ extern "C" {
 #endif
 
 /* The type of a message. The numbers are fixed, so a host may send them. 0 is invalid; retired and reserved numbers are
- * never used for something else. Reserved: 15 REMOVED. */
+ * never used for something else. Reserved: 15 REMOVED, and 18. */
 enum dgraft_message_type {
     /* Asks whether the receiver would vote for the sender. It changes neither the receiver's term nor its vote
      * [§9.6]. */
@@ -33,7 +33,9 @@ enum dgraft_message_type {
     DGRAFT_MESSAGE_FETCH = 13, /* requests entries that are damaged at the sender */
     DGRAFT_MESSAGE_FETCH_ANSWER = 14,
     DGRAFT_MESSAGE_READ_REQUEST = 16, /* a follower requests the index that its reads must wait for [§6.4] */
-    DGRAFT_MESSAGE_READ_ANSWER = 17
+    DGRAFT_MESSAGE_READ_ANSWER = 17,
+    /* Lets a follower commit what it has stored, too. It is sent only after DGRAFT_EVENT_EARLY_COMMIT. */
+    DGRAFT_MESSAGE_LEADER_STORED = 19
 };
 
 /* Why a vote, a pre-vote or an append was refused. */
@@ -123,6 +125,13 @@ struct dgraft_read_answer {
     dgraft_index index; /* everything committed when the request arrived is at or below this index */
 };
 
+/* LEADER_STORED: the leader's log is durable up to `index`, and the leader and the receiver are a majority. It is valid
+ * only in its own term, and is not answered. */
+struct dgraft_leader_stored {
+    dgraft_index index;      /* an entry of the leader's term */
+    uint64_t receiver_store; /* the disk id that the leader counts for the receiver; any other disk ignores it */
+};
+
 /* The largest part of a snapshot in one message, in bytes. */
 #define DGRAFT_SNAPSHOT_CHUNK_MAX (1024u * 1024)
 
@@ -198,6 +207,7 @@ struct dgraft_message {
         struct dgraft_snapshot_ack snapshot_ack;
         struct dgraft_fetch fetch;
         struct dgraft_fetch_answer fetch_answer;
+        struct dgraft_leader_stored leader_stored;
     } u;
 };
 

@@ -94,13 +94,23 @@ bool dgraft_peers_says_wrong(const struct peers *peers, dgraft_node_id id)
     return (peers->of[id].notices.received & NOTICE_WRONG) != 0;
 }
 
+static bool is_unfit_or_short(const struct peers *peers, dgraft_node_id id)
+{
+    const enum dgraft_consent_kind room = dgraft_peers_consent_kind(peers, id, &peers->of[id].room);
+    return standing_from(peers, id) == NOTICE_UNFIT || room == DGRAFT_CONSENT_ROOM_SHORT ||
+           room == DGRAFT_CONSENT_ROOM_ENDS;
+}
+
+bool dgraft_peers_may_not_store(const struct peers *peers, dgraft_node_id id)
+{
+    return is_unfit_or_short(peers, id) || dgraft_peers_consent_kind(peers, id, &peers->of[id].pause_request) != 0;
+}
+
 bool dgraft_peers_would_all_lead(const struct peers *peers)
 {
     for (uint32_t i = 0; i < peers->members.now.count; i++) {
         const dgraft_node_id id = peers->members.now.items[i].id;
-        const enum dgraft_consent_kind room = dgraft_peers_consent_kind(peers, id, &peers->of[id].room);
-        if (standing_from(peers, id) == NOTICE_UNFIT || dgraft_peers_says_wrong(peers, id) ||
-            room == DGRAFT_CONSENT_ROOM_SHORT || room == DGRAFT_CONSENT_ROOM_ENDS) {
+        if (is_unfit_or_short(peers, id) || dgraft_peers_says_wrong(peers, id)) {
             return false;
         }
     }

@@ -32,13 +32,18 @@ void script_judge_commit(struct script *script, dgraft_node_id id)
     const struct dgraft_core_status status = script_status(script, id);
     struct script_ghost *ghost = &script->ghost;
     const struct script_log *log = &script->nodes[id].log;
+
+    /* A follower that commits first counts as its leader did, before a later membership. */
+    const bool has_later = status.role == DGRAFT_ROLE_FOLLOWER && status.membership.index > status.commit;
+    const struct dgraft_membership *members =
+        has_later ? dgraft_core_membership_before(script->nodes[id].core) : &status.membership;
     for (dgraft_index i = ghost->committed_last + 1; i <= status.commit && i <= log->last; i++) {
         dgraft_node_set holders = 0;
         for (dgraft_node_id other = 1; other <= script->node_count; other++) {
             holders |= held_by(&script->nodes[other], i, &log->entries[i]) ? dgraft_node_set_of(other) : 0;
         }
-        if (!dgraft_node_set_majority(holders, status.membership.voters) ||
-            !dgraft_node_set_majority(holders, status.membership.outgoing)) {
+        if (!dgraft_node_set_majority(holders, members->voters) ||
+            !dgraft_node_set_majority(holders, members->outgoing)) {
             broken(script, id, "I-CQ: what is committed lies on a majority's disks");
         }
         ghost->committed[i] = log->entries[i];

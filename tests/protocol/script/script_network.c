@@ -37,7 +37,7 @@ void script_messages_free(struct script_messages *messages)
 
 bool script_type(struct script *script, const char *word, enum dgraft_message_type *type)
 {
-    for (uint16_t i = 1; word != NULL && i <= DGRAFT_MESSAGE_READ_ANSWER; i++) {
+    for (uint16_t i = 1; word != NULL && i <= DGRAFT_MESSAGE_LEADER_STORED; i++) {
         const char *name = dgraft_frame_type_name(i);
         if (name != NULL && strcmp(name, word) == 0) {
             *type = (enum dgraft_message_type)i;

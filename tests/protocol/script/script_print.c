@@ -137,6 +137,9 @@ void script_print_body(struct script_text *text, const struct dgraft_message *me
     case DGRAFT_MESSAGE_READ_ANSWER:
         script_text_add(text, " index %" PRIu64, message->u.read_answer.index);
         break;
+    case DGRAFT_MESSAGE_LEADER_STORED:
+        script_text_add(text, " index %" PRIu64, message->u.leader_stored.index);
+        break;
     case DGRAFT_MESSAGE_SNAPSHOT_CHUNK:
         add_snapshot(text, &message->u.snapshot_chunk.snapshot, message->u.snapshot_chunk.offset);
         script_text_add(text, " bytes %" PRIu32 "%s", message->u.snapshot_chunk.bytes,

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* propose ID NAME[/BYTES]...: one group of commands */
-static void propose(struct script *script, const struct script_words *words)
+/* Proposes the commands that follow the node's id, as one group. */
+static void propose_from(struct script *script, const struct script_words *words, dgraft_node_id origin)
 {
     dgraft_node_id id = 0;
     struct script_entry entries[SCRIPT_CARRY];
@@ -34,9 +34,34 @@ static void propose(struct script *script, const struct script_words *words)
         (void)snprintf(entry->name, sizeof entry->name, "%s", words->at[count + 2]);
         wanted[count] = (struct dgraft_entry){.kind = DGRAFT_ENTRY_COMMAND, .payload_bytes = (uint32_t)bytes};
     }
-    event.u.propose = (struct dgraft_event_propose){
-        .entries = wanted, .count = count, .kind = DGRAFT_ENTRY_COMMAND, .id = ++script->ghost.proposals};
+    event.u.propose = (struct dgraft_event_propose){.entries = wanted,
+                                                    .count = count,
+                                                    .kind = DGRAFT_ENTRY_COMMAND,
+                                                    .id = ++script->ghost.proposals,
+                                                    .origin = origin};
     (void)script_step(script, id, &event, entries);
+}
+
+/* propose ID NAME[/BYTES]... */
+static void propose(struct script *script, const struct script_words *words)
+{
+    propose_from(script, words, 0);
+}
+
+/* forward ID NAME[/BYTES]... FROM */
+static void forward(struct script *script, const struct script_words *words)
+{
+    struct script_words commands = *words;
+    dgraft_node_id id = 0;
+    dgraft_node_id origin = 0;
+    commands.count--;
+    if (!script_id(script, words->at[1], &id) || !script_id(script, words->at[commands.count], &origin)) {
+        return;
+    }
+
+    struct dgraft_event event = {.kind = DGRAFT_EVENT_EARLY_COMMIT, .u.early_commit.followers = UINT64_MAX};
+    (void)script_step(script, id, &event, NULL);
+    propose_from(script, &commands, origin);
 }
 
 static void read_at(struct script *script, const struct script_words *words)
@@ -241,6 +266,7 @@ static void peers(struct script *script, const struct script_words *words)
 
 const struct script_verb script_verbs_work[] = {
     {"propose", "ID NAME[/BYTES]...", 3, propose},
+    {"forward", "ID NAME[/BYTES]... FROM", 4, forward},
     {"read", "ID", 2, read_at},
     {"transfer", "ID [TO]", 2, transfer},
     {"change", "ID [voters=SET] [learners=SET] [promote=SET] [store=N]", 3, change},

@@ -145,7 +145,8 @@ Test(rules_of_a_step, each_can_be_broken)
     BREAK_CHANGE(after->membership.index = 9;
                  after->membership.voters = 3, "majorities of one membership and the next meet");
     BREAK_CHANGE(after->role = before->role = DGRAFT_ROLE_FOLLOWER;
-                 after->commit++, "a follower learns of a commit from an append, a read or a snapshot only");
+                 after->commit++,
+                 "a follower learns of a commit from an append, a read, a snapshot or what its leader has stored");
     BREAK_CHANGE(after->role = before->role = DGRAFT_ROLE_FOLLOWER; after->commit++; event.kind = DGRAFT_EVENT_RECEIVE;
                  event.u.receive.type = DGRAFT_MESSAGE_APPEND; event.u.receive.u.append.commit = 8;
                  event.u.receive.u.append.prev.index = 7, "a follower commits no further than leader and append say");
@@ -161,6 +162,10 @@ static void add(struct rig *rig, struct dgraft_action action)
     BREAK_CHANGE(struct dgraft_action action = {.kind = DGRAFT_ACTION_SEND};                                           \
                  struct dgraft_action_send *send = &action.u.send; send->receivers = 2;                                \
                  send->message.type = sent_type; send->message.term = 3; change; add(&rig, action), rule)
+
+#define BREAK_ANNOUNCEMENT(change, rule)                                                                               \
+    BREAK_SEND(DGRAFT_MESSAGE_LEADER_STORED, send->message.u.leader_stored.index = after->announced = 7;               \
+               after->early_committers = 2; change, rule)
 
 Test(rules_of_a_message, each_can_be_broken)
 {
@@ -178,6 +183,13 @@ Test(rules_of_a_message, each_can_be_broken)
     BREAK_SEND(DGRAFT_MESSAGE_APPEND, send->message.u.append.prev.index = 8, "an unknown term is never sent");
     BREAK_SEND(DGRAFT_MESSAGE_APPEND_ACK, send->message.u.append_ack.match = 8,
                "an acknowledgement states what is verified and durable");
+    BREAK_SEND(DGRAFT_MESSAGE_READ_ANSWER, send->message.u.read_answer.index = 8, "the index for a read is committed");
+    BREAK_ANNOUNCEMENT(after->durable = 6, "a leader announces a durable entry of its own term");
+    BREAK_ANNOUNCEMENT(after->early_committers = 4, "an announcement goes to one follower, which the host has named");
+    BREAK_ANNOUNCEMENT(
+        after->membership.index = before->membership.index = 8,
+        "an announcement goes to a follower that is a majority of a committed membership with the leader");
+    BREAK_ANNOUNCEMENT(after->announced = 0, "a leader remembers what it has announced");
     BREAK_SEND((enum dgraft_message_type)0, (void)0, "a message has a type");
 }
 

@@ -81,7 +81,7 @@ static void tell_memberships(struct dgraft_append *append)
 
 static struct dgraft_message message_any(const struct rig *rig, struct dgraft_entry *entries)
 {
-    static const uint8_t types[] = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 11, 12, 13, 14, 14, 16, 17};
+    static const uint8_t types[] = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 11, 12, 13, 14, 14, 16, 17, 19};
     const struct dgraft_core_status status = rig_status(rig);
     struct dgraft_message message = {.type = (enum dgraft_message_type)types[below(sizeof types)],
                                      .from = (dgraft_node_id)below(7),
@@ -158,6 +158,10 @@ static struct dgraft_message message_any(const struct rig *rig, struct dgraft_en
                 .index = message.u.fetch_answer.first + i, .term = 1 + below(3), .kind = DGRAFT_ENTRY_COMMAND};
             entries[i].index += below(50) == 0 ? 1 : 0;
         }
+        break;
+    case DGRAFT_MESSAGE_LEADER_STORED:
+        message.u.leader_stored.index = number_near(status.last.index);
+        message.u.leader_stored.receiver_store = below(4) == 0;
         break;
     case DGRAFT_MESSAGE_READ_REQUEST:
         message.u.read_request.token = below(4);

@@ -40,6 +40,7 @@ struct explore_options {
     bool disks_prompt;    /* a WRITE is durable before anything else happens */
     bool names_matter;    /* states that differ in the nodes' ids are different */
     bool to_any_voter;    /* transfers also without a target. The core chooses one by its id, so names must matter */
+    bool forwarded;       /* commands come from followers, which may commit them early */
     bool bare;            /* without the core's own checks */
     uint64_t states_max;  /* 0: no bound */
     uint64_t memory_bytes_max;

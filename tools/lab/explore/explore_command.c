@@ -24,6 +24,7 @@ enum option_key {
     KEY_MEMORY,
     KEY_PRE_VOTES,
     KEY_PROMPT,
+    KEY_FORWARDED,
     KEY_NAMES,
     KEY_BARE,
     KEY_EXPECT,
@@ -70,6 +71,7 @@ static const struct argp_option options[] = {
      "Deliver messages and finish writes in order, except for N of them, which may come later or never", 1},
     {"pre-votes", KEY_PRE_VOTES, NULL, 0, "Send pre-votes as messages, instead of answering them at once", 2},
     {"prompt-disks", KEY_PROMPT, NULL, 0, "Writes are durable at once", 2},
+    {"forwarded", KEY_FORWARDED, NULL, 0, "Commands come from followers, which may commit them early", 2},
     {"names-matter", KEY_NAMES, NULL, 0,
      "Count states that differ only in the nodes' ids separately, and try transfers to any voter", 2},
     {"bare", KEY_BARE, NULL, 0, "Skip the core's own checks", 2},
@@ -129,6 +131,9 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         return 0;
     case KEY_PROMPT:
         arguments->options.disks_prompt = true;
+        return 0;
+    case KEY_FORWARDED:
+        arguments->options.forwarded = true;
         return 0;
     case KEY_NAMES:
         arguments->options.names_matter = true;
@@ -219,8 +224,9 @@ static void print_again(const struct explore_options *asked)
             (void)printf(" --%s %u", budget_names[i], asked->budgets[i]);
         }
     }
-    (void)printf("%s%s%s%s\n", asked->bare ? " --bare" : "", asked->pre_votes_apart ? " --pre-votes" : "",
-                 asked->disks_prompt ? " --prompt-disks" : "", asked->names_matter ? " --names-matter" : "");
+    (void)printf("%s%s%s%s%s\n", asked->bare ? " --bare" : "", asked->forwarded ? " --forwarded" : "",
+                 asked->pre_votes_apart ? " --pre-votes" : "", asked->disks_prompt ? " --prompt-disks" : "",
+                 asked->names_matter ? " --names-matter" : "");
 }
 
 const struct argp command_explore_argp = {.options = options, .parser = parse, .doc = doc};

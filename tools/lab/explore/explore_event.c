@@ -85,6 +85,9 @@ void explore_event_message(const struct explore_nodes *nodes, const struct explo
     case DGRAFT_MESSAGE_READ_ANSWER:
         out->u.read_answer = (struct dgraft_read_answer){.token = in->token, .index = in->index};
         return;
+    case DGRAFT_MESSAGE_LEADER_STORED:
+        out->u.leader_stored = (struct dgraft_leader_stored){.index = in->index, .receiver_store = in->receiver_store};
+        return;
     case DGRAFT_MESSAGE_FETCH:
         out->u.fetch =
             (struct dgraft_fetch){.first = in->index, .last = in->last, .anchor = {in->anchor, in->anchor_term}};
@@ -171,12 +174,20 @@ static bool run_durable(struct explore_nodes *nodes, uint32_t argument, struct e
 
 static bool run_propose(struct explore_nodes *nodes, uint32_t argument, struct explore_effects *effects)
 {
-    const uint16_t content = (uint16_t)(EXPLORE_CONTENT_COMMAND + argument);
+    const uint32_t number = argument & 0xff;
+    const dgraft_node_id origin = argument >> 8;
+    const struct dgraft_event allow = {
+        .kind = DGRAFT_EVENT_EARLY_COMMIT, .now_ns = EXPLORE_NOW_NS, .u.early_commit.followers = UINT64_MAX};
+    if (origin != 0 && !explore_host_step(nodes, &allow, NULL, effects)) {
+        return false;
+    }
+
+    const uint16_t content = (uint16_t)(EXPLORE_CONTENT_COMMAND + number);
     const struct dgraft_entry entry = {
         .payload_bytes = PAYLOAD_BYTES, .checksum = content, .kind = DGRAFT_ENTRY_COMMAND};
     struct dgraft_event event = {.kind = DGRAFT_EVENT_PROPOSE, .now_ns = EXPLORE_NOW_NS};
-    event.u.propose =
-        (struct dgraft_event_propose){.entries = &entry, .count = 1, .kind = DGRAFT_ENTRY_COMMAND, .id = 1 + argument};
+    event.u.propose = (struct dgraft_event_propose){
+        .entries = &entry, .count = 1, .kind = DGRAFT_ENTRY_COMMAND, .id = 1 + number, .origin = origin};
     return explore_host_step(nodes, &event, &content, effects);
 }
 

@@ -158,12 +158,24 @@ static uint32_t holders_of(const struct scene *scene, const struct explore_membe
     return set;
 }
 
+/* Returns the membership whose majority a commit needs. A follower that commits first counts by the one in force at its
+ * new commit index, as its leader did: a later one may be in its log already. */
+static struct explore_members members_for_commit(const struct scene *scene)
+{
+    const struct explore_log *log = &scene->now->log;
+    if (leads(scene->before) || leads(scene->now)) {
+        return members_before(scene);
+    }
+    const uint32_t newest = explore_members_newest(log, scene->now->commit);
+    return explore_members_get(&scene->explore->nodes, log->entries[newest - 1]);
+}
+
 /* Handles the first commit of entry `index` in the node's log. */
 static bool commit(struct scene *scene, uint32_t index)
 {
     struct explore_history *history = &scene->history;
     const uint16_t entry = scene->now->log.entries[index - 1];
-    const struct explore_members members = members_before(scene);
+    const struct explore_members members = members_for_commit(scene);
     const uint32_t holders = holders_of(scene, &members, index, entry);
 
     for (uint32_t i = 0; i < scene->count; i++) {
@@ -201,8 +213,8 @@ static bool check_commit(struct scene *scene)
         return FAIL(scene, "I-SMS: node %u takes another entry for committed than was, at or before %u", scene->id,
                     least);
     }
-    if (now->commit > committed->last && leads(now) && explore_log_term(&now->log, now->commit) != now->term) {
-        return FAIL(scene, "I-CQ: the leader of term %u commits by an entry of term %u", now->term,
+    if (now->commit > committed->last && explore_log_term(&now->log, now->commit) != now->term) {
+        return FAIL(scene, "I-CQ: node %u commits in term %u by an entry of term %u", scene->id, now->term,
                     explore_log_term(&now->log, now->commit));
     }
 

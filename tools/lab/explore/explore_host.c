@@ -238,6 +238,10 @@ static bool pack(const struct exchange *exchange, const struct dgraft_action_sen
         out->token = (uint8_t)message->u.read_answer.token;
         out->index = (uint8_t)message->u.read_answer.index;
         return true;
+    case DGRAFT_MESSAGE_LEADER_STORED:
+        out->index = (uint8_t)message->u.leader_stored.index;
+        out->receiver_store = (uint8_t)message->u.leader_stored.receiver_store;
+        return true;
     case DGRAFT_MESSAGE_FETCH:
         out->index = (uint8_t)message->u.fetch.first;
         out->last = (uint8_t)message->u.fetch.last;

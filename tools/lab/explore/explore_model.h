@@ -159,7 +159,7 @@ struct explore_message {
     uint8_t store;  /* of the sender */
     uint8_t forgot; /* 1: it says that it replaces a disk whose promises are lost */
     uint8_t count;
-    uint8_t reserved; /* 0 */
+    uint8_t receiver_store;
     uint16_t entries[EXPLORE_LOG_MAX];
 };
 

@@ -285,11 +285,28 @@ static uint32_t list_leaders(const struct explore *explore, const struct explore
     return explore_view_of(explore, state, node)->role == DGRAFT_ROLE_LEADER;
 }
 
+/* Lists the nodes from which a leader may get a command; 0: from its own client. */
+static uint32_t list_origins(const struct explore *explore, const struct explore_state *state, uint32_t node,
+                             uint32_t *arguments)
+{
+    const uint32_t leads = list_leaders(explore, state, node, arguments);
+    if (leads == 0 || !explore->options.forwarded) {
+        return leads;
+    }
+
+    uint32_t count = 0;
+    for (uint32_t other = 0; other < explore->options.nodes; other++) {
+        if (other != node) {
+            arguments[count++] = other + 1;
+        }
+    }
+    return count;
+}
+
 static bool make_proposal(struct explore *explore, struct explore_state *state, uint32_t node, uint32_t argument)
 {
-    (void)argument;
     const uint32_t number = state->spent[EXPLORE_BUDGET_COMMANDS] - 1u;
-    return explore_cascade(explore, state, node, (struct explore_event){EXPLORE_EVENT_PROPOSE, number});
+    return explore_cascade(explore, state, node, (struct explore_event){EXPLORE_EVENT_PROPOSE, argument << 8 | number});
 }
 
 /* Reads are possible at a leader, and at a node that follows one. */
@@ -487,6 +504,16 @@ static void print_asking(const struct explore *explore, const struct explore_sta
     (void)fputs(move->argument != 0 ? ", when the others heard no leader for long" : "", print->out);
 }
 
+static void print_origin(const struct explore *explore, const struct explore_state *state,
+                         const struct explore_move *move, const struct explore_print *print)
+{
+    (void)explore;
+    (void)state;
+    if (move->argument != 0) {
+        (void)fprintf(print->out, " from %u", print->names[move->argument]);
+    }
+}
+
 static void print_target(const struct explore *explore, const struct explore_state *state,
                          const struct explore_move *move, const struct explore_print *print)
 {
@@ -541,7 +568,7 @@ static const struct explore_row rows[] = {
     {"sends a commit notification", EXPLORE_BUDGET_FREE, list_notifications, make_clock, print_nothing},
     {"asks for what is damaged", EXPLORE_BUDGET_FREE, list_fetches, make_clock, print_nothing},
     {"opens its storage again", EXPLORE_BUDGET_FREE, list_reopens, make_reopen, print_reopen},
-    {"takes a command", EXPLORE_BUDGET_COMMANDS, list_leaders, make_proposal, print_nothing},
+    {"takes a command", EXPLORE_BUDGET_COMMANDS, list_origins, make_proposal, print_origin},
     {"takes a read", EXPLORE_BUDGET_READS, list_readers, make_read, print_nothing},
     {"times out", EXPLORE_BUDGET_TIMEOUTS, list_elections, make_election, print_asking},
     {"has heard no quorum for long", EXPLORE_BUDGET_TIMEOUTS, list_quorums, make_clock, print_nothing},

@@ -18,7 +18,7 @@ enum explore_event_kind {
     EXPLORE_EVENT_ARRIVAL = 1,  /* argument: twice the message, plus 1 if no leader was heard for long before */
     EXPLORE_EVENT_CLOCK = 2,    /* enum explore_clock */
     EXPLORE_EVENT_DURABLE = 3,  /* how many of the WRITEs under way are done and reported at once */
-    EXPLORE_EVENT_PROPOSE = 4,  /* the command's number, from 0 */
+    EXPLORE_EVENT_PROPOSE = 4,  /* the command's number, from 0; plus 256 times the follower that forwarded it */
     EXPLORE_EVENT_READ = 5,     /* the read's number, from 0 */
     EXPLORE_EVENT_CRASH = 6,    /* twice the WRITEs done, plus 1 if the next one's term and vote were, too */
     EXPLORE_EVENT_TRANSFER = 7, /* to this id */

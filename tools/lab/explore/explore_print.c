@@ -28,6 +28,8 @@ static const char *message_name(enum dgraft_message_type type)
         return "READ?";
     case DGRAFT_MESSAGE_READ_ANSWER:
         return "READ_ANSWER";
+    case DGRAFT_MESSAGE_LEADER_STORED:
+        return "LEADER_STORED";
     case DGRAFT_MESSAGE_SNAPSHOT_CHUNK:
         return "SNAPSHOT_CHUNK";
     case DGRAFT_MESSAGE_SNAPSHOT_ACK:
@@ -78,6 +80,8 @@ void explore_message_print(const struct explore_message *message, const uint8_t 
                       message->anchor_term);
     } else if (message->type == DGRAFT_MESSAGE_FETCH_ANSWER) {
         print_fetched(message, out);
+    } else if (message->type == DGRAFT_MESSAGE_LEADER_STORED) {
+        (void)fprintf(out, " index %u for disk %u", message->index, message->receiver_store);
     } else if (message->token != 0) {
         (void)fprintf(out, " token %u", message->token);
         if (message->index != 0) {

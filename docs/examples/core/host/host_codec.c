@@ -84,7 +84,8 @@ static bool pass_body(struct cursor *cursor, struct packet *packet)
         return true;
     case DGRAFT_MESSAGE_FETCH:
     case DGRAFT_MESSAGE_FETCH_ANSWER:
-        return false; /* only repair uses these */
+    case DGRAFT_MESSAGE_LEADER_STORED:
+        return false; /* only repair and EARLY_COMMIT use these */
     }
     return false;
 }

@@ -130,6 +130,7 @@ static bool fill(struct dgraft_event *event, uint32_t kind, uint32_t type, struc
     case DGRAFT_EVENT_LEADER_PORT:
     case DGRAFT_EVENT_RELUCTANCE:
     case DGRAFT_EVENT_PEER_STARTED:
+    case DGRAFT_EVENT_EARLY_COMMIT:
         return true;
     }
     return false;

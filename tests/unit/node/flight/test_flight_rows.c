@@ -95,6 +95,7 @@ static void check_kind_of_event(enum dgraft_event_kind kind)
         CASE(LEADER_PORT, leader_port)
         CASE(RELUCTANCE, reluctance)
         CASE(PEER_STARTED, peer_started)
+        CASE(EARLY_COMMIT, early_commit)
 #undef CASE
     }
 }
@@ -167,6 +168,7 @@ static void fill_body(struct dgraft_message *message)
         CASE(FETCH, fetch)
         CASE(READ_REQUEST, read_request)
         CASE(READ_ANSWER, read_answer)
+        CASE(LEADER_STORED, leader_stored)
 #undef CASE
     }
 }

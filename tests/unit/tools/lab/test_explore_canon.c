@@ -215,6 +215,10 @@ static void assert_same_message(const struct dgraft_message *a, const struct dgr
         cr_assert(dgraft_position_equal(a->u.vote_request.last, b->u.vote_request.last));
         cr_assert_eq(a->u.vote_request.transfer, b->u.vote_request.transfer);
         return;
+    case DGRAFT_MESSAGE_LEADER_STORED:
+        cr_assert_eq(a->u.leader_stored.index, b->u.leader_stored.index);
+        cr_assert_eq(a->u.leader_stored.receiver_store, b->u.leader_stored.receiver_store);
+        return;
     case DGRAFT_MESSAGE_READ_REQUEST:
         cr_assert_eq(a->u.read_request.token, b->u.read_request.token);
         return;

@@ -161,6 +161,13 @@ static struct sample sample_of(enum dgraft_message_type type)
         raw_u64(&sample.raw, 43);
         sample.message.u.read_answer = (struct dgraft_read_answer){.token = 0xfeedfacecafebeef, .index = 43};
         break;
+    case DGRAFT_MESSAGE_LEADER_STORED:
+        raw_header(&sample.raw, 19);
+        raw_u64(&sample.raw, 43);
+        raw_u64(&sample.raw, 0xfeedfacecafebeef);
+        sample.message.u.leader_stored =
+            (struct dgraft_leader_stored){.index = 43, .receiver_store = 0xfeedfacecafebeef};
+        break;
     case DGRAFT_MESSAGE_SNAPSHOT_CHUNK:
         sample = snapshot_chunk();
         raw_bytes(&sample.raw, "thirteen more\0\0\0", 16);
@@ -193,7 +200,8 @@ static const uint16_t types[] = {DGRAFT_MESSAGE_PRE_VOTE_REQUEST,
                                  DGRAFT_MESSAGE_FETCH,
                                  DGRAFT_MESSAGE_FETCH_ANSWER,
                                  DGRAFT_MESSAGE_READ_REQUEST,
-                                 DGRAFT_MESSAGE_READ_ANSWER};
+                                 DGRAFT_MESSAGE_READ_ANSWER,
+                                 DGRAFT_MESSAGE_LEADER_STORED};
 
 #define TYPES (sizeof types / sizeof types[0])
 

@@ -84,7 +84,7 @@ static struct dgraft_snapshot random_snapshot(dgraft_term term)
 
 static struct dgraft_message random_message(struct dgraft_entry *entries, uint8_t *records, size_t *records_bytes)
 {
-    static const uint8_t types[] = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 16, 17};
+    static const uint8_t types[] = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 16, 17, 19};
     struct dgraft_message message = {.type = (enum dgraft_message_type)types[number() % sizeof types],
                                      .from = (dgraft_node_id)(1 + number() % 64),
                                      .term = 1 + up_to(DGRAFT_RECORD_NUMBER_MAX - 1),
@@ -130,6 +130,9 @@ static struct dgraft_message random_message(struct dgraft_entry *entries, uint8_
     } else if (message.type == DGRAFT_MESSAGE_READ_ANSWER) {
         message.u.read_answer.token = 1 + up_to(UINT64_MAX - 1);
         message.u.read_answer.index = up_to(DGRAFT_RECORD_NUMBER_MAX);
+    } else if (message.type == DGRAFT_MESSAGE_LEADER_STORED) {
+        message.u.leader_stored.index = 1 + up_to(DGRAFT_RECORD_NUMBER_MAX - 1);
+        message.u.leader_stored.receiver_store = number();
     } else if (message.type == DGRAFT_MESSAGE_SNAPSHOT_CHUNK) {
         struct dgraft_snapshot_chunk *chunk = &message.u.snapshot_chunk;
         chunk->snapshot = random_snapshot(message.term);

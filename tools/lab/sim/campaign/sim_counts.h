@@ -40,6 +40,8 @@
     X(COMMIT, "entries committed")                                                                                     \
     X(COMMIT_AHEAD, "commits ahead of the node's own disk")                                                            \
     X(COMMIT_OLD_TERM, "entries of an older term committed")                                                           \
+    X(LEADER_STORED, "announcements of what a leader has stored")                                                      \
+    X(COMMIT_EARLY, "commits by a follower before its leader")                                                         \
     X(ANSWER_COMMITTED, "proposals answered COMMITTED")                                                                \
     X(ANSWER_REFUSED, "proposals answered REFUSED")                                                                    \
     X(ANSWER_UNKNOWN, "proposals answered UNKNOWN")                                                                    \

@@ -340,6 +340,10 @@ static bool commit_moved(struct sim_check *check, dgraft_node_id node, const str
         return sim_check_fail(check, "I-CI: node %u commits %llu, its log ends at %llu", node,
                               (unsigned long long)status->commit, (unsigned long long)status->last.index);
     }
+    if (status->commit > check->committed_last && ghost->seen.role == DGRAFT_ROLE_FOLLOWER &&
+        status->role == DGRAFT_ROLE_FOLLOWER) {
+        check->counts->of[SIM_COUNT_COMMIT_EARLY]++;
+    }
     if (status->commit > check->committed_last &&
         !sim_check_commit(check, node, status->term, status->role == DGRAFT_ROLE_LEADER, status->commit)) {
         return false;

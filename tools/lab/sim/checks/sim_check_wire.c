@@ -225,6 +225,20 @@ static bool check_ack(struct sim_check *check, const struct dgraft_frame *frame)
     return true;
 }
 
+static bool check_leader_stored(struct sim_check *check, const struct dgraft_frame *frame)
+{
+    const dgraft_node_id from = frame->header.from;
+    const dgraft_index index = frame->message.u.leader_stored.index;
+    const struct sim_ghost *ghost = &check->ghosts[from];
+
+    check->counts->of[SIM_COUNT_LEADER_STORED]++;
+    if (index > sim_ghost_last(ghost) || sim_ghost_term(check, ghost, index) != frame->header.term) {
+        return sim_check_fail(check, "I-ACK: node %u announces (%llu, %llu), which its disk does not hold", from,
+                              (unsigned long long)index, (unsigned long long)frame->header.term);
+    }
+    return sim_check_leader(check, from, frame->header.term);
+}
+
 /* Returns whether a node may supply an entry. It must have it, or must have had it until its log was last changed,
  * because a message may wait before it is sent, or its last part may be sent late. */
 static bool may_supply(const struct sim_check *check, const struct sim_ghost *ghost, const struct dgraft_entry *entry)
@@ -297,6 +311,8 @@ static bool check_message(struct sim_check *check, const struct dgraft_frame *fr
         return true;
     case DGRAFT_MESSAGE_FETCH_ANSWER:
         return check_fetched(check, frame);
+    case DGRAFT_MESSAGE_LEADER_STORED:
+        return check_leader_stored(check, frame);
     case DGRAFT_MESSAGE_READ_REQUEST:
         check->counts->of[SIM_COUNT_READ_REQUEST]++;
         return true;
