@@ -97,7 +97,8 @@ size_t hostile_message(const struct hostile_view *view, const uint8_t *data, siz
     uint64_t values[DGRAFT_MESSAGE_FIELDS_MAX];
     uint8_t tail[HOSTILE_BYTES_MAX - DGRAFT_FRAME_HEAD_MAX];
     size_t tail_bytes = 0;
-    const uint32_t type = next(&reader) % 18u;
+    static const uint8_t types[] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 19, 16, 17};
+    const uint32_t type = types[next(&reader) % sizeof types];
     const uint32_t count = dgraft_message_fields_count(type);
     message.term = number(view, &reader);
     for (uint32_t i = 0; i < count && count != UINT32_MAX; i++) {

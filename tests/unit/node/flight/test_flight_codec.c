@@ -225,8 +225,8 @@ Test(flight_codec, every_kind_of_event_and_message_survives)
         }
         kinds += found;
     }
-    cr_assert(kinds == 20, "%u", kinds);
-    cr_assert(types == 16, "%u", types);
+    cr_assert(kinds == 21, "%u", kinds);
+    cr_assert(types == 17, "%u", types);
 }
 
 Test(flight_codec, every_number_of_an_action_counts_in_the_hash)

@@ -225,7 +225,7 @@ Test(flight_rows, every_member_of_a_message_has_one)
         }
         types++;
     }
-    cr_assert_eq(types, 16);
+    cr_assert_eq(types, 17);
 }
 
 Test(flight_rows, every_member_of_a_config_or_a_membership_has_one)

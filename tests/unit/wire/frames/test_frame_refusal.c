@@ -206,7 +206,7 @@ Test(frame_refusals, name_what_is_wrong_in_a_header)
     cr_assert_eq(with(vote_request(), 20, 4, 0), DGRAFT_REFUSAL_FIELD, "a peer is somebody");
     cr_assert_eq(with(vote_request(), 20, 4, 65), DGRAFT_REFUSAL_FIELD);
     cr_assert_eq(with(vote_request(), 56, 8, UINT64_MAX), DGRAFT_REFUSAL_FIELD);
-    const uint16_t none[] = {0, 15, 19, 31, 34, 256, UINT16_MAX};
+    const uint16_t none[] = {0, 15, 20, 31, 34, 256, UINT16_MAX};
     for (size_t i = 0; i < sizeof none / sizeof none[0]; i++) {
         cr_assert_eq(with(vote_request(), 18, 2, none[i]), DGRAFT_REFUSAL_TYPE, "type %u", none[i]);
     }
