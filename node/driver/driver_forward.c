@@ -10,6 +10,17 @@ static void update_early_commit(struct dgraft_driver *driver, dgraft_node_id id)
     }
 }
 
+/* A follower may report a lack of space while the leader still writes its commands. */
+static void recheck_early_committers(struct dgraft_driver *driver)
+{
+    if (driver->log.durable + 1 == driver->log.cache.end) {
+        return; /* nothing is about to be announced */
+    }
+    for (dgraft_node_set left = driver->forwarder.intake.early_committers; left != 0; left &= left - 1) {
+        update_early_commit(driver, dgraft_node_set_first(left));
+    }
+}
+
 static void append_items(struct dgraft_driver *driver, dgraft_node_id from, const struct dgraft_forward *forward)
 {
     struct dgraft_event event;
@@ -63,6 +74,7 @@ void dgraft_driver_gather_forward(struct dgraft_driver *driver, const struct dgr
 
 void dgraft_driver_append_forwarded(struct dgraft_driver *driver)
 {
+    recheck_early_committers(driver);
     while (driver->forwarder.intake.gathering != 0) {
         append_gathered(driver, dgraft_node_set_first(driver->forwarder.intake.gathering));
     }
