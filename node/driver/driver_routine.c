@@ -20,7 +20,7 @@
 static bool is_routine_message(unsigned type)
 {
     return type == DGRAFT_MESSAGE_APPEND || type == DGRAFT_MESSAGE_APPEND_ACK || type == DGRAFT_MESSAGE_READ_REQUEST ||
-           type == DGRAFT_MESSAGE_READ_ANSWER;
+           type == DGRAFT_MESSAGE_READ_ANSWER || type == DGRAFT_MESSAGE_LEADER_STORED;
 }
 
 bool dgraft_frame_is_routine(const struct dgraft_frame *frame)
