@@ -1,11 +1,29 @@
 /* Steps the commands that members forward, this node's own among them, and serves the layer above the node. */
 #include "driver_top.h"
 
+/* Reads wait until an announced entry is committed. So the follower must be able to store it, and another voter, too:
+ * otherwise one disk that begins to hang would stop all reads. */
+static bool may_announce_to(const struct dgraft_driver *driver, dgraft_node_id id)
+{
+    const dgraft_node_set both = dgraft_node_set_of(id) | dgraft_node_set_of(driver->base.identity.node);
+    const dgraft_node_set others =
+        dgraft_core_membership(driver->core)->voters & ~both & ~driver->sender.yield.far_behind;
+    if (others == 0) {
+        return false;
+    }
+    return dgraft_health_tracker_follower_stores(&driver->health_tracker, id) &&
+           dgraft_health_tracker_follower_stores(&driver->health_tracker, dgraft_node_set_first(others));
+}
+
 static void update_early_commit(struct dgraft_driver *driver, dgraft_node_id id)
 {
-    const dgraft_time_ns stalled_ns = driver->health_tracker.stalls.of[id].stalled_ns;
     struct dgraft_event event;
-    if (dgraft_forwarder_early_commit_event(&driver->forwarder, id, stalled_ns, &event)) {
+    if (!driver->base.leads || id == driver->base.identity.node) {
+        return;
+    }
+
+    const enum early_commit wish = may_announce_to(driver, id) ? EARLY_COMMIT_IF_ASKED : EARLY_COMMIT_NOT;
+    if (dgraft_forwarder_early_commit_event(&driver->forwarder, id, wish, &event)) {
         dgraft_driver_step(driver, &event);
     }
 }

@@ -1,5 +1,5 @@
-/* Decides when a turn does its chores (driver_turn.c). A node that has slept finds the processor's caches cold, so asking
- * every module for work would cost more than the command that has woken it.
+/* Decides when a turn does its chores (driver_turn.c). A node that has slept finds the processor's caches cold, so
+ * asking every module for work would cost more than the command that has woken it.
  *
  * Commands, reads and heartbeats are *routine*. While a healthy node does nothing else, its chores are due when a
  * module's deadline has come, or when the time, the entries or the bytes since the last chores have reached a limit.

@@ -1,6 +1,5 @@
 /* delay_line DEVICE MICROSECONDS: makes a TUN device that returns each packet so much later. It prints a line when the
  * device exists. Not every kernel has netem. */
-#define _GNU_SOURCE
 #include "clock.h"
 
 #include <err.h>

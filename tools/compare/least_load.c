@@ -1,6 +1,6 @@
-/* The least that any library must do for a command, as a compared member (load.h). Member 1 sends one datagram to member
- * 2, both write and sync it, and member 2 answers. There are no elections, heartbeats, checksums or retries, and only
- * one command is under way at a time. */
+/* The least that any library must do for a command, as a compared member (load.h). Member 1 sends one datagram to
+ * member 2, both write and sync it, and member 2 answers. There are no elections, heartbeats, checksums or retries, and
+ * only one command is under way at a time. */
 #include "load.h"
 
 #include <arpa/inet.h>

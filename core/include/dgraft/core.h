@@ -34,8 +34,8 @@ struct dgraft_config {
      * a random number, or `starts << 8 | self` with a count of starts that is durable before START. */
     uint64_t seed;
     dgraft_time_ns election_timeout_ns; /* a node campaigns after 1 to 2 times this long without a leader [§3.4] */
-    /* Time between a leader's heartbeats; less than half of election_timeout_ns. If it is at most a sixth, and there are no
-     * leases, an idle leader whose peers all answer skips every other one. */
+    /* Time between a leader's heartbeats; less than half of election_timeout_ns. If it is at most a sixth of that and
+     * 100 ms, and there are no leases, an idle leader whose peers all answer skips every other one. */
     dgraft_time_ns heartbeat_interval_ns;
     /* How many runs (consecutive entries of one term) the core remembers, 8 to 65536. It keeps the newest; each takes
      * 16 bytes. */
@@ -197,8 +197,8 @@ struct dgraft_core_status {
     bool poisoned;
     bool disk_alarm;                /* the disk is short of space, or a write takes too long */
     dgraft_node_id transfer_target; /* the node that is to become the leader; 0: no transfer is in progress */
-    /* When the leader's read lease ends, which may be in the past; 0: there is no lease. After EARLY_COMMIT a lease does
-     * not make `commit` a valid index for a read: step READ. */
+    /* When the leader's read lease ends, which may be in the past; 0: there is no lease. After EARLY_COMMIT a lease
+     * does not make `commit` a valid index for a read: step READ. */
     dgraft_time_ns lease_until_ns;
     /* This node has lost its term, vote or log tail. It does not vote, and its acknowledgements are ignored, until the
      * membership names its new disk id. */

@@ -188,8 +188,8 @@ struct dgraft_event_peer_started {
  * It may then apply an entry before the leader knows of the commit. READ allows for that, but the leader's commit index
  * does not. Only a leader accepts the event, and each leadership begins with an empty set. */
 struct dgraft_event_early_commit {
-    /* Followers whose hosts decode LEADER_STORED. Leave out those that are short of disk space or stalled, because reads
-     * wait until the announced entries are committed. */
+    /* Followers whose hosts decode LEADER_STORED. Leave out those that are short of disk space or stalled, because
+     * reads wait until the announced entries are committed. */
     dgraft_node_set followers;
 };
 

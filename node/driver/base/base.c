@@ -112,6 +112,7 @@ void dgraft_base_set_time(struct base *base, dgraft_time_ns now_ns, uint64_t wal
 {
     base->now_ns = dgraft_max(now_ns, base->now_ns);
     base->wall_ns = wall_ns;
+    atomic_store_explicit(&base->health.turn_began_ns, base->now_ns, memory_order_relaxed);
     if (base->turns++ == 0) {
         atomic_store(&base->metrics.start_wall_ns, wall_ns);
     }

@@ -102,6 +102,14 @@ void dgraft_health_tracker_watch_stalls(struct health_tracker *health_tracker, c
     stalls->last = core->last.index;
 }
 
+bool dgraft_health_tracker_follower_stores(const struct health_tracker *health_tracker, dgraft_node_id id)
+{
+    const struct follower_stall *follower = &health_tracker->stalls.of[id];
+    const dgraft_time_ns timeout_ns = health_tracker->base->options.core.election_timeout_ns;
+    return follower->stalled_ns < timeout_ns && follower->unheard_ns < timeout_ns &&
+           !dgraft_peers_may_not_store(health_tracker->peers, id);
+}
+
 bool dgraft_health_tracker_commits_stall(const struct health_tracker *health_tracker, dgraft_node_set unfit)
 {
     const struct health_tracker_stalls *stalls = &health_tracker->stalls;

@@ -38,7 +38,7 @@ struct sender {
     struct dgraft_event_sent reports[SENDER_REPORTS_MAX]; /* how far the newest SEND got */
     uint32_t reports_count;
     uint64_t frames_sent;
-    bool has_sent; /* frames or fragments, since the last flush */
+    bool has_sent;                          /* frames or fragments, since the last flush */
     uint64_t asked[DGRAFT_NODE_ID_MAX + 1]; /* token of each peer's newest question; 0: none, or answered */
     struct dgraft_address fragments_to[DGRAFT_NODE_ID_MAX + 1]; /* where each peer was last sent fragments */
     pthread_mutex_t answers_lock;

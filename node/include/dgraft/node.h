@@ -214,7 +214,7 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_node_change_keys(struct dgraft_node *n
                                                            const struct dgraft_key *other_key, struct dgraft_why *why);
 
 /* Fills in the node's status as of its last turn. While a callback of the program runs, the status may be a moment
- * older, and its counters up to 300 ms. It is never behind an answer that the program has received. */
+ * older, and its counters up to a second. It is never behind an answer that the program has received. */
 void dgraft_node_status(struct dgraft_node *node, struct dgraft_driver_status *status);
 
 /* Writes the address at which clients reach the node. */

@@ -34,11 +34,11 @@ struct rig_node {
     struct dgraft_driver_options options; /* of its next start */
     uint64_t steps;                       /* of writes and files' work */
     uint64_t disks;                       /* that were formatted for it */
-    bool stalls;                  /* its log's writes do not end */
-    bool files_stall;             /* its work on other files does not begin */
-    uint64_t crash_at;            /* stops for good before this step; 0: never */
-    int64_t clock_error_ns;       /* of its time of day */
-    dgraft_time_ns busy_until_ns; /* it has no turn before this time */
+    bool stalls;                          /* its log's writes do not end */
+    bool files_stall;                     /* its work on other files does not begin */
+    uint64_t crash_at;                    /* stops for good before this step; 0: never */
+    int64_t clock_error_ns;               /* of its time of day */
+    dgraft_time_ns busy_until_ns;         /* it has no turn before this time */
 };
 
 struct rig_cluster {

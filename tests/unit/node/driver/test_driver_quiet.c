@@ -47,6 +47,11 @@ static void await_heartbeat(void)
     }
 }
 
+static void ignore_end(void *context, enum dgraft_outcome how, dgraft_node_id new_leader)
+{
+    (void)context, (void)how, (void)new_leader;
+}
+
 Test(quiet_leaders, send_half_as_many_heartbeats)
 {
     start(1, 50, 0);
@@ -62,6 +67,25 @@ Test(quiet_leaders, skip_none_with_leases_or_few_intervals_in_a_timeout)
 
     start(1, 51, 0);
     cr_assert_eq(rounds_in(2040), 40);
+    rig_close(&cluster);
+}
+
+Test(quiet_leaders, keep_followers_whose_timeout_is_not_raised_yet)
+{
+    start(1, 50, 0);
+    const dgraft_node_id raised = leader % 3 + 1;
+    struct dgraft_config *config = &cluster.nodes[raised].options.core;
+    struct dgraft_why why;
+    rig_kill(&cluster, raised, NULL, NULL);
+    config->election_timeout_ns = 1500 * RIG_MS;
+    config->heartbeat_interval_ns = 250 * RIG_MS;
+    cr_assert_eq(rig_start(&cluster, raised, &why), DGRAFT_OK);
+    rig_run(&cluster, 2000);
+
+    struct dgraft_transfer transfer = {.target = raised, .ended = ignore_end};
+    cr_assert_eq(dgraft_driver_transfer(cluster.nodes[leader].driver, &transfer), DGRAFT_OK);
+    rig_run(&cluster, 5000);
+    cr_assert_eq(rig_lead(&cluster), raised);
     rig_close(&cluster);
 }
 

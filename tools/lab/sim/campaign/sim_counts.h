@@ -168,7 +168,7 @@
     X(KV_STEADY, "steady loads of kv.h that fitted again after a fault")                                               \
     X(KV_OPERATED, "requests of raftctl that were done")                                                               \
     X(ACT_KV, "calls of kv.h that were done")                                                                          \
-    X(TURN_WITHOUT_CHORES, "turns that left the chores for later")                                               \
+    X(TURN_WITHOUT_CHORES, "turns that left the chores for later")                                                     \
     X(ACT_LEAVE, "leaders that handed over before closing")                                                            \
     X(ACT_CROWD, "snapshots of a full session table that were loaded")                                                 \
     X(ACT_VOLUME, "clusters whose leader waited at the bound of its log")                                              \
