@@ -44,6 +44,14 @@ void dgraft_core_quiet_end(struct dgraft_core *core)
         dgraft_core_min(core->heartbeat_due_ns, dgraft_core_after(core, core->config.heartbeat_interval_ns));
 }
 
+/* A transfer or a change of members begins such a round, and then waits for the peers that were not asked. */
+void dgraft_core_quiet_note_read_round(struct dgraft_core *core)
+{
+    if (core->now_ns < core->quiet.skipped_ns) {
+        core->heartbeat_due_ns = dgraft_core_min(core->heartbeat_due_ns, core->quiet.skipped_ns);
+    }
+}
+
 /* Only the shortest of the drawn timeouts are too short. They move by a whole interval, so that they stay apart. */
 void dgraft_core_quiet_expect(struct dgraft_core *core)
 {

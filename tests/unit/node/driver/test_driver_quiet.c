@@ -108,6 +108,20 @@ Test(quiet_leaders, send_one_an_interval_after_entries)
     rig_close(&cluster);
 }
 
+Test(quiet_leaders, hand_over_to_either_follower_within_an_interval)
+{
+    for (dgraft_node_id step = 0; step < 2; step++) {
+        start(1, 50, 0);
+        struct dgraft_transfer transfer = {.target = (leader + step) % 3 + 1, .ended = ignore_end};
+        await_heartbeat();
+        rig_run(&cluster, 5);
+        cr_assert_eq(dgraft_driver_transfer(cluster.nodes[leader].driver, &transfer), DGRAFT_OK);
+        rig_run(&cluster, 60);
+        cr_assert_eq(rig_status(&cluster, transfer.target).core.role, DGRAFT_ROLE_LEADER);
+        rig_close(&cluster);
+    }
+}
+
 /* Without skipping, a pause of up to 250 ms is harmless. The worst one begins just before a heartbeat. */
 static void expect_no_election_by_pauses(bool of_leader)
 {
