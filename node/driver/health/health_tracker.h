@@ -204,7 +204,7 @@ dgraft_time_ns dgraft_health_tracker_disk_wait_ns(const struct health_tracker *h
 void dgraft_health_tracker_watch_stalls(struct health_tracker *health_tracker, const struct dgraft_core_status *core,
                                         dgraft_time_ns passed_ns);
 /* At a leader: returns false if a follower has reported that it cannot store entries, or has not answered or stored
- * any for an election timeout. */
+ * any for an election timeout, or not yet in this term. */
 bool dgraft_health_tracker_follower_stores(const struct health_tracker *health_tracker, dgraft_node_id id);
 /* Returns whether this node leads, has committed nothing for too long, and has no majority without these members. */
 bool dgraft_health_tracker_commits_stall(const struct health_tracker *health_tracker, dgraft_node_set unfit);

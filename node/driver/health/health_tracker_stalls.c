@@ -106,6 +106,9 @@ bool dgraft_health_tracker_follower_stores(const struct health_tracker *health_t
 {
     const struct follower_stall *follower = &health_tracker->stalls.of[id];
     const dgraft_time_ns timeout_ns = health_tracker->base->options.core.election_timeout_ns;
+    if (health_tracker->stalls.term != health_tracker->applier->forwarder->term || follower->round == 0) {
+        return false; /* this leader has not seen it answer yet, and it may be the one that led and crashed */
+    }
     return follower->stalled_ns < timeout_ns && follower->unheard_ns < timeout_ns &&
            !dgraft_peers_may_not_store(health_tracker->peers, id);
 }
