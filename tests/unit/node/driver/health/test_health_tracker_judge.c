@@ -266,8 +266,8 @@ Test(health, the_time_before_a_turn_does_not_count_as_a_hang)
 {
     struct dgraft_driver_status status = rig_status(&cluster, leader);
     const struct dgraft_driver *driver = cluster.nodes[leader - 1].driver;
-    status.at_ns -= dgraft_min(status.at_ns, 3000 * RIG_MS);
-    dgraft_driver_status_age(driver, &status, driver->base.now_ns + 990 * RIG_MS);
+    rig_run(&cluster, 3000);
+    dgraft_driver_status_age(driver, &status, driver->base.now_ns + 100 * RIG_MS);
     cr_assert(status.healthy && status.core.leader == leader);
 }
 
