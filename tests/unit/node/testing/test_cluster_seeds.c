@@ -202,6 +202,14 @@ static void deposit_under_lock(void *caller)
     }
 }
 
+/* Deposits are rare, so a fault seldom strikes during one. This keeps a command under way that must not be doubled. */
+static void count_often(void *caller)
+{
+    while (dgraft_test_sleep(run.test, dgraft_test_random(run.test, 10))) {
+        submit(caller, (struct command){COUNT, 0});
+    }
+}
+
 static void take_end(void *command, enum dgraft_replica_end end, const struct dgraft_replica_result *result)
 {
     run.ended++;
@@ -242,6 +250,9 @@ static uint64_t run_seed(uint64_t seed, enum bug bug, unsigned variant, unsigned
     dgraft_test_spawn(run.test, deposit_under_lock, dgraft_test_caller(run.test, 0));
     dgraft_test_spawn(run.test, deposit_under_lock, shared);
     dgraft_test_spawn(run.test, (variant & ASYNC) != 0 ? call_and_cancel : deposit_under_lock, shared);
+    if (bug == SUBMITS_AGAIN) {
+        dgraft_test_spawn(run.test, count_often, shared);
+    }
     dgraft_test_shake(run.test, 30000);
 
     const char *wrong = dgraft_test_settle(run.test);
