@@ -123,7 +123,8 @@ Test(announcements, wait_until_a_change_of_members_is_committed)
 Test(announcements, are_not_sent_to_a_follower_whose_disk_went_back)
 {
     open_leader(3, 0);
-    dgraft_core_peer(rig.core, 2)->rolled_back = true;
+    cr_assert_eq(rig.core->peers[0].id, 2);
+    rig.core->peers[0].rolled_back = true;
     cr_assert_eq(forward_and_store(), 0u);
 }
 
