@@ -55,10 +55,10 @@ int dgraft_thread_create(pthread_t *thread, pthread_attr_t *attributes, void *(*
 {
     sigset_t before;
     pthread_attr_t standard;
-    pthread_attr_t *used = attributes != NULL ? attributes : &standard;
     size_t stack_bytes = 0;
 
     (void)pthread_attr_init(&standard);
+    pthread_attr_t *used = attributes != NULL ? attributes : &standard;
     if (pthread_attr_getstacksize(used, &stack_bytes) == 0 && stack_bytes < STACK_BYTES_MIN) {
         (void)pthread_attr_setstacksize(used, STACK_BYTES_MIN);
     }
