@@ -109,6 +109,7 @@ size_t dgraft_lane_sendable_now(struct dgraft_fragments *fragments, const struct
                                 dgraft_time_ns now_ns);
 
 /* Counts bytes that were sent against the pace. */
-void dgraft_lane_count_paced(struct dgraft_lane *lane, dgraft_time_ns now_ns, size_t bytes);
+void dgraft_lane_count_paced(const struct dgraft_fragments *fragments, struct dgraft_lane *lane, dgraft_time_ns now_ns,
+                             size_t bytes);
 
 #endif

@@ -8,6 +8,7 @@
 #define PACE_NS        NS_PER_MS
 #define TRICKLE_TRIPS  4u /* between two datagrams: even one in flight takes half of a short or a fair queue */
 #define TRICKLE_MAX_NS (100 * NS_PER_MS)
+#define TRICKLE_SHARE  5u /* a lane that trickles may send this part of what the others deliver */
 
 static size_t bytes_per_ms(const struct dgraft_lane *lane)
 {
@@ -27,12 +28,27 @@ size_t dgraft_lane_sendable_now(struct dgraft_fragments *fragments, const struct
     return dgraft_min_size(space, burst);
 }
 
+/* Returns how long a lane that trickles rests after so many bytes. A fixed time would starve it on a faster link. */
+static dgraft_time_ns trickle_rest_ns(const struct dgraft_fragments *fragments, const struct dgraft_lane *lane,
+                                      size_t bytes)
+{
+    uint64_t rate = 1;
+    for (const struct dgraft_lane *other = fragments->lanes; other != NULL; other = other->next) {
+        if (other->first != NULL && !other->trickles) {
+            rate += dgraft_delivery_rate(&other->path.delivery);
+        }
+    }
+
+    const dgraft_time_ns longest_ns = dgraft_min(TRICKLE_TRIPS * lane->flow.smoothed_ns, TRICKLE_MAX_NS);
+    return dgraft_min(longest_ns, (uint64_t)bytes * TRICKLE_SHARE * NS_PER_S / rate);
+}
+
 /* A sender whose turns come late on a busy host may catch up a little. */
-void dgraft_lane_count_paced(struct dgraft_lane *lane, dgraft_time_ns now_ns, size_t bytes)
+void dgraft_lane_count_paced(const struct dgraft_fragments *fragments, struct dgraft_lane *lane, dgraft_time_ns now_ns,
+                             size_t bytes)
 {
     if (lane->trickles) {
-        const dgraft_time_ns rest_ns = dgraft_min(TRICKLE_TRIPS * lane->flow.smoothed_ns, TRICKLE_MAX_NS);
-        lane->pace_ns = dgraft_max(lane->pace_ns, now_ns) + rest_ns;
+        lane->pace_ns = dgraft_max(lane->pace_ns, now_ns) + trickle_rest_ns(fragments, lane, bytes);
         return;
     }
 

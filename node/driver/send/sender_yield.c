@@ -64,19 +64,37 @@ void dgraft_sender_yield_note_trip(struct sender *sender, dgraft_node_id id, dgr
     }
 }
 
-/* Returns whether the link holds up a follower that is not behind. A backlog in fragments waits in this node, where no
- * heartbeat meets it. While such a follower syncs its frame, the link is free. */
-static bool is_link_full(const struct sender *sender)
+/* Returns the followers that are not far behind, and whose frame is on the link. While one syncs, the link is free. */
+static dgraft_node_set find_transferring(const struct sender *sender)
 {
-    const dgraft_time_ns now_ns = sender->base->now_ns;
+    dgraft_node_set transferring = 0;
     for (dgraft_node_set left = sender->flow.busy & ~sender->yield.far_behind; left != 0; left &= left - 1) {
         const dgraft_node_id id = dgraft_node_set_first(left);
-        const dgraft_time_ns usual_ns = FRAME_TRIPS * sender->flow.peers[id].delivery.base_ns + HELD_UP_NS;
-        if (now_ns - sender->yield.peers[id].sent_at_ns > usual_ns && dgraft_sender_flow_is_transferring(sender, id)) {
-            return true;
+        if (dgraft_sender_flow_is_transferring(sender, id)) {
+            transferring |= dgraft_node_set_of(id);
         }
     }
-    return now_ns < sender->yield.heartbeats_late_until_ns;
+    return transferring;
+}
+
+/* Returns whether the link holds up a follower that is not behind. A backlog in fragments waits in this node, where no
+ * heartbeat meets it.
+ *
+ * The frame after one that was held up counts from its start. Otherwise those that yield would overflow a short queue at
+ * the start of each frame, and the follower's window would never recover. */
+static bool judge_link(struct sender *sender)
+{
+    struct sender_yield *yield = &sender->yield;
+    const dgraft_time_ns now_ns = sender->base->now_ns;
+    const dgraft_node_set transferring = find_transferring(sender);
+    for (dgraft_node_set left = transferring; left != 0; left &= left - 1) {
+        const dgraft_node_id id = dgraft_node_set_first(left);
+        if (now_ns - yield->peers[id].sent_at_ns > FRAME_TRIPS * sender->flow.peers[id].delivery.base_ns + HELD_UP_NS) {
+            yield->held_up |= dgraft_node_set_of(id);
+        }
+    }
+
+    return (transferring & (yield->held_up | yield->held_up_before)) != 0 || now_ns < yield->heartbeats_late_until_ns;
 }
 
 static enum lane_pace pace_of(const struct sender_yield *yield, dgraft_node_id id)
@@ -106,7 +124,7 @@ void dgraft_sender_yield_update(struct sender *sender)
     } else {
         yield->yielding &= yield->far_behind;
     }
-    yield->trickling = yield->yielding != 0 && is_link_full(sender) ? yield->yielding : 0;
+    yield->trickling = yield->yielding != 0 && judge_link(sender) ? yield->yielding : 0;
 
     const struct dgraft_transport *transport = base->options.transport;
     for (dgraft_node_set left = before | yield->yielding; left != 0; left &= left - 1) {
@@ -170,7 +188,11 @@ void dgraft_sender_yield_note_chunk(struct sender *sender, dgraft_node_id id)
 
 void dgraft_sender_yield_note_sent(struct sender *sender, dgraft_node_id id)
 {
-    sender->yield.peers[id].sent_at_ns = sender->base->now_ns;
+    struct sender_yield *yield = &sender->yield;
+    const dgraft_node_set peer = dgraft_node_set_of(id);
+    yield->peers[id].sent_at_ns = sender->base->now_ns;
+    yield->held_up_before = (yield->held_up_before & ~peer) | (yield->held_up & peer);
+    yield->held_up &= ~peer;
 }
 
 void dgraft_sender_yield_note_delivered(struct sender *sender, dgraft_node_id id)

@@ -3,8 +3,8 @@
  * little if commits are late because of a distance or a disk, and the link is free.
  *
  * It cannot help if the queue is short or fair, or on a connection. So while the link also holds up a follower that is
- * not behind, those that yield only *trickle*: they have one small message in flight, and rest for three times as long
- * as it took.
+ * not behind, those that yield only *trickle*: they have one small message in flight, and rest for about three times as
+ * long as it took, or less if the link is fast.
  *
  * Once commits stop, the majority may need such a follower, and it yields no longer. */
 #ifndef DGRAFT_NODE_SENDER_YIELD_H
@@ -36,6 +36,8 @@ struct sender_yield {
     dgraft_node_set far_behind;
     dgraft_node_set yielding;
     dgraft_node_set trickling;
+    dgraft_node_set held_up;        /* the link has held up their newest frame, */
+    dgraft_node_set held_up_before; /* or the one before it */
     dgraft_time_ns heartbeats_late_until_ns;
     struct peer_yield peers[DGRAFT_NODE_ID_MAX + 1];
 };

@@ -96,8 +96,8 @@ static void on_answered(void *context, const struct dgraft_proposal_answer *answ
     committed += answer->fate == DGRAFT_PROPOSAL_COMMITTED;
 }
 
-/* Proposes TRANSFER_BYTES at once, in commands of this size, and runs until they are committed. */
-static void transfer(size_t command_bytes)
+/* Proposes TRANSFER_BYTES at once, in commands of this size. Returns how many these are. */
+static size_t propose_all(size_t command_bytes)
 {
     static uint8_t bytes[TRANSFER_BYTES];
     static struct dgraft_proposal proposals[TRANSFER_BYTES / SMALL_BYTES];
@@ -108,6 +108,13 @@ static void transfer(size_t command_bytes)
         proposals[i] = (struct dgraft_proposal){.pieces = &piece, .piece_count = 1, .answered = on_answered};
         cr_assert_eq(dgraft_driver_propose(leader->driver, &proposals[i]), DGRAFT_OK);
     }
+    return count;
+}
+
+/* The same, and runs until they are committed. */
+static void transfer(size_t command_bytes)
+{
+    const size_t count = propose_all(command_bytes);
     for (int i = 0; i < 1000 && committed < count; i++) {
         run(10);
     }
@@ -124,6 +131,14 @@ Test(slow_links, keep_a_short_queue_while_large_entries_are_sent)
 Test(slow_links, keep_a_short_queue_while_a_backlog_of_small_entries_is_sent)
 {
     transfer(SMALL_BYTES);
+}
+
+Test(slow_links, do_not_stand_idle_while_a_follower_syncs)
+{
+    cluster.nodes[3 - leader->id].stalls = true;
+    (void)propose_all(20000);
+    run(600);
+    cr_assert_gt(uplink.bytes, 100000, "%u bytes were sent", (unsigned)uplink.bytes);
 }
 
 Test(slow_links, carry_no_heartbeat_that_names_entries_which_are_still_queued)
