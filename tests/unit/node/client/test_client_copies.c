@@ -77,6 +77,19 @@ Test(copies, mend_a_lost_command_of_a_caller)
     expect_a_quick_repair(CALLER_SUBMIT);
 }
 
+Test(copies, that_mend_a_loss_do_not_put_off_the_next_attempt)
+{
+    open_busy(CALLER_SUBMIT, CLIENT_PERSISTENT);
+    world.client->copies.commands.usual_ns = 70 * MS; /* as after a time of slow answers */
+    LEADER->lost_requests = 1;
+    cr_assert_eq(call(CALLER_SUBMIT), DGRAFT_KV_DONE);
+    cr_assert_eq(last.attempt.copies, 1);
+
+    begin_unanswered();
+    cr_assert_lt(request.attempt.retry_at_ns - world.now_ns, 160 * MS);
+    (void)count_copies();
+}
+
 Test(copies, go_to_the_same_server_and_put_nothing_in_doubt)
 {
     open_busy(CALLER_SUBMIT, CLIENT_PERSISTENT);
