@@ -385,6 +385,7 @@ static bool recovers(struct sim_run *run)
 
     run->phase = SIM_PHASE_HEALING;
     run->committed_healed = run->check.committed_last;
+    run->operations_healed = run->operation_count;
     sim_heal(run);
     while (run->now_ns < deadline) {
         if (!sim_go_on(run, run->now_ns + 10 * NS_PER_MS)) {

@@ -369,6 +369,7 @@ struct sim_run {
     enum sim_phase phase;
     dgraft_index committed_healed; /* when everything healed */
     uint64_t damage_found_healed;  /* likewise */
+    uint64_t operations_healed;    /* likewise */
     struct sim_operation **operations;
     uint64_t operation_count;
     uint64_t operation_capacity;

@@ -1,4 +1,5 @@
 /* A member's program submits at a fixed rate over slow links, and retries each UNKNOWN at once (sim_steady.h). */
+#include "min_max.h"
 #include "sim_calls.h"
 #include "sim_stage.h"
 #include "sim_steady.h"
@@ -71,6 +72,8 @@ bool sim_calls_steady(struct sim_run *run)
         return true;
     }
 
+    /* Followers that fall behind leave the link to those that a majority needs. */
+    const uint32_t needed = dgraft_max32(dgraft_node_set_count(membership.voters) / 2, 1);
     struct steady_member member = {.steady = {.run = run,
                                               .random = &run->act_random[SIM_ACT_CALLS],
                                               .now_ns = &run->now_ns,
@@ -79,6 +82,7 @@ bool sim_calls_steady(struct sim_run *run)
                                               .recovery_s = RECOVERY_S,
                                               .peak_times_max = 6,
                                               .sheds_load = true,
+                                              .capacity_max = (uint32_t)followers * CAPACITY / needed,
                                               .context = &member,
                                               .begin_call = submit_command,
                                               .set_outage = set_outage,

@@ -67,7 +67,9 @@ static bool survives_peak(struct sim_steady *steady)
         return sim_check_fail(&steady->run->check, "L-OVERLOAD: %u calls are done in two seconds, and %u could be",
                               done, 2 * steady->capacity);
     }
-    if (steady->sheds_load && 2 * steady->unknown > steady->not_done) {
+
+    const bool is_overload = 2 * times * steady->capacity >= 3 * steady->capacity_max;
+    if (steady->sheds_load && is_overload && 2 * steady->unknown > steady->not_done) {
         return sim_check_fail(&steady->run->check,
                               "L-OVERLOAD: in two seconds, %u calls end as UNKNOWN and %u as NOT_DONE", steady->unknown,
                               steady->not_done);

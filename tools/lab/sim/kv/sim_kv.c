@@ -280,6 +280,17 @@ static bool operate(struct sim_kv *world)
     return true;
 }
 
+/* A client that has missed the replacement of all members it knew cannot tell that from a restore. */
+static bool has_founder(const struct sim_kv *world)
+{
+    for (uint32_t seat = 0; seat < world->seats; seat++) {
+        if (world->seated[seat] <= world->seats) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool survive_faults(struct sim_kv *world)
 {
     sim_kv_plan(world, world->now_ns + draw_ms(world, 1, 2000), SIM_KV_FAULT, 0);
@@ -289,7 +300,9 @@ static bool survive_faults(struct sim_kv *world)
             return false;
         }
     }
-    return calls_succeed(world, SETTLE_NS + (world->stuck_port != 0 ? STUCK_NS : 0), "the faults ended");
+
+    const uint64_t waits_ns = (world->stuck_port != 0 ? STUCK_NS : 0) + (has_founder(world) ? 0 : SIM_KV_RESTORE_NS);
+    return calls_succeed(world, SETTLE_NS + waits_ns, "the faults ended");
 }
 
 /* The new cluster is empty, and has the first one's addresses. If the members have not changed, it may have its number,

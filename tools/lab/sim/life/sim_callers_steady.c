@@ -196,6 +196,9 @@ bool sim_callers_survive_steady_load(struct sim_callers_client *client)
 
     client->steady = &caller;
     const bool has_fixed_load = caller.steady.sheds_load && world->run->options.seed % FIXED_EVERY == 0;
+    if (caller.cancels != 0 && caller.max_wait_ns + trip_ns > caller.steady.timeout_ns) {
+        caller.steady.sheds_load = false; /* calls get their turn too late, and yet few time out and begin a cutoff */
+    }
     const bool holds = has_fixed_load ? survives_peak_of_fixed_load(&caller)
                                       : sim_steady_survives(&caller.steady, SIM_COUNT_CALLERS_STEADY);
     client->steady = NULL;

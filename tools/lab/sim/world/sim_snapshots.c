@@ -155,6 +155,17 @@ void sim_snapshots_opened(struct sim_node *node, const struct dgraft_driver_stat
     }
 }
 
+/* Returns how many snapshots the entries that were committed since everything healed give reason to make. If the log's
+ * size decides, a large command counts as several small ones. */
+static uint64_t snapshots_due(const struct sim_run *run)
+{
+    uint64_t entries = run->check.committed_last - run->committed_healed;
+    for (uint64_t i = run->operations_healed; run->plan.snapshots.by_bytes && i < run->operation_count; i++) {
+        entries += run->operations[i]->payload_bytes / ENTRY_BYTES;
+    }
+    return entries / run->plan.snapshots.every;
+}
+
 void sim_snapshots_installed(struct sim_node *node, const struct dgraft_driver_status *status)
 {
     const struct sim_run *run = node->run;
@@ -162,10 +173,8 @@ void sim_snapshots_installed(struct sim_node *node, const struct dgraft_driver_s
         node->installs_healed +=
             run->phase != SIM_PHASE_FAULTS && status->core.snapshot.position.index > run->committed_healed;
         sim_check_installed(node->check, node->id, &status->core);
-        const dgraft_index since = run->check.committed_last - run->committed_healed;
         /* On small volumes, a member that is slower than the others needs a snapshot again and again. */
-        if (!run->plan.snapshots.on_volume &&
-            node->installs_healed > INSTALLS_MAX + since / run->plan.snapshots.every) {
+        if (!run->plan.snapshots.on_volume && node->installs_healed > INSTALLS_MAX + snapshots_due(run)) {
             sim_check_fail(node->check,
                            "L-PROGRESS: node %u installs one snapshot after the other: %u since all healed", node->id,
                            node->installs_healed);
