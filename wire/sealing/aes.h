@@ -27,6 +27,9 @@ struct aes;
  * all below must be called after sodium_init. */
 bool dgraft_aes_is_fast(void);
 
+/* Returns whether libsodium can do it on this processor. Only a lack of memory then makes dgraft_aes_new fail. */
+bool dgraft_aes_is_in_libsodium(void);
+
 /* Returns NULL if there is no memory, or if this program cannot do it: without libcrypto, it needs a processor with the
  * instructions. */
 struct aes *dgraft_aes_new(void);

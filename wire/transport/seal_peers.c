@@ -24,11 +24,11 @@ void dgraft_seal_peers_hear(struct seal_peers *peers, dgraft_node_id id, bool op
     }
 }
 
-/* Returns the peer at an address, if it opens AES-256-GCM. */
-static dgraft_node_set peer_at(const struct seal_peers *peers, const struct dgraft_transport *inner,
+/* Returns which of these peers is at an address. */
+static dgraft_node_set peer_at(dgraft_node_set peers, const struct dgraft_transport *inner,
                                const struct dgraft_address *address)
 {
-    for (dgraft_node_set left = peers->open_aes; left != 0; left &= left - 1) {
+    for (dgraft_node_set left = peers; left != 0; left &= left - 1) {
         const dgraft_node_id id = dgraft_node_set_first(left);
         struct dgraft_address there;
         if (inner->ops->peer_address(inner, id, &there) && dgraft_address_equal(&there, address)) {
@@ -38,6 +38,15 @@ static dgraft_node_set peer_at(const struct seal_peers *peers, const struct dgra
     return 0;
 }
 
+void dgraft_seal_peers_hear_at(struct seal_peers *peers, const struct dgraft_transport *inner,
+                               const struct dgraft_address *source)
+{
+    const dgraft_node_set peer = peer_at(peers->added, inner, source);
+    if (peer != 0) {
+        dgraft_seal_peers_hear(peers, dgraft_node_set_first(peer), source->opens_aes);
+    }
+}
+
 /* Returns all that may hear it. */
 static dgraft_node_set receivers_of(const struct seal_peers *peers, const struct dgraft_transport *inner,
                                     const struct dgraft_outgoing *outgoing)
@@ -45,7 +54,7 @@ static dgraft_node_set receivers_of(const struct seal_peers *peers, const struct
     if (inner->one_send_for_all || inner->overhears) {
         return peers->added | outgoing->to;
     }
-    return outgoing->to != 0 ? outgoing->to : peer_at(peers, inner, &outgoing->address);
+    return outgoing->to != 0 ? outgoing->to : peer_at(peers->open_aes, inner, &outgoing->address);
 }
 
 bool dgraft_seal_peers_take_aes(struct seal_peers *peers, const struct dgraft_transport *inner,

@@ -19,14 +19,19 @@
 #define WAITING_MAX      1024u /* datagrams for the second side: as many as a node receives in two turns */
 #define INSIDE_BYTES_MIN 112u  /* the smallest datagram that fragments need */
 
+/* Between a client and a server, AES-256-GCM pays from this size on: a server keeps few clients' ciphers, and may have
+ * to derive the key again. */
+#define CLIENT_AES_BYTES_MIN 512u
+
 struct sealed;
 
 /* The sealers for one key and one side. */
 struct keyed {
     uint32_t name; /* from dgraft_key_name; 0: there is no such key */
+    enum dgraft_seal_side side;
     struct dgraft_sealer out;
     struct dgraft_sealer in;
-    struct seal_cipher cipher; /* AES-256-GCM for `out`, on the peers' side only */
+    struct seal_cipher cipher; /* AES-256-GCM for `out`, made at the latest when it is first needed */
     struct seal_senders senders;
 };
 
@@ -172,6 +177,27 @@ static struct keyed *key_of(struct end *end, const uint8_t *bytes, size_t size)
     return found;
 }
 
+/* Returns whether to seal datagrams of this size with AES-256-GCM. */
+static bool takes_aes(struct sealed *sealed, struct keyed *key, const struct dgraft_outgoing *outgoing, size_t size)
+{
+    if (!sealed->fast_aes || (key->out.count & DGRAFT_SEAL_COUNT_OPENS_AES) == 0) {
+        return false;
+    }
+    if (key->side == DGRAFT_SIDE_PEER) {
+        return dgraft_seal_peers_take_aes(&sealed->peers, sealed->inner, outgoing);
+    }
+    if (size < CLIENT_AES_BYTES_MIN) {
+        return false;
+    }
+
+    /* A server is told by each request. A client sends few datagrams, so it doubts a silent server at once. */
+    bool is_opened = outgoing->address.opens_aes;
+    if (key->side == DGRAFT_SIDE_CLIENT) {
+        is_opened = !outgoing->singly && dgraft_seal_peers_take_aes(&sealed->peers, sealed->inner, outgoing);
+    }
+    return is_opened && dgraft_seal_cipher_begin(&key->cipher, &key->out);
+}
+
 /* Seals each datagram separately. Datagrams of the same size stay equal in size and contiguous, as the inner transport
  * needs them. */
 static enum dgraft_status sealed_send(struct dgraft_transport *transport, const struct dgraft_outgoing *outgoing)
@@ -186,8 +212,7 @@ static enum dgraft_status sealed_send(struct dgraft_transport *transport, const 
         return DGRAFT_STATUS_TOO_LARGE;
     }
 
-    const bool aes = sealed->fast_aes && key->cipher.aes != NULL &&
-                     dgraft_seal_peers_take_aes(&sealed->peers, sealed->inner, outgoing);
+    const bool aes = takes_aes(sealed, key, outgoing, unit);
     enum dgraft_status status = DGRAFT_OK;
     do {
         const size_t size = dgraft_min_size(left, unit);
@@ -269,6 +294,10 @@ static void take_in(struct sealed *sealed, struct dgraft_datagram *datagram)
     datagram->source.monitor = monitor;
     datagram->source.caller = caller;
     datagram->source.opens_aes = (count & DGRAFT_SEAL_COUNT_OPENS_AES) != 0;
+    if (key->side == DGRAFT_SIDE_CLIENT && !for_second) {
+        dgraft_seal_peers_hear_at(&sealed->peers, sealed->inner, &datagram->source);
+    }
+
     datagram->bytes += DGRAFT_SEAL_HEADER_BYTES;
     datagram->size -= DGRAFT_SEAL_BYTES;
     if (for_second) {
@@ -394,6 +423,16 @@ static void sealed_close(struct dgraft_transport *transport)
     }
 }
 
+/* Making a cipher starts libcrypto, which takes longer than most clients' work. So only a peer always makes one now. */
+static bool opens_aes(struct keyed *keyed)
+{
+    if (keyed->side != DGRAFT_SIDE_PEER && dgraft_aes_is_in_libsodium()) {
+        return true;
+    }
+    return (keyed->side == DGRAFT_SIDE_PEER || dgraft_aes_is_fast()) &&
+           dgraft_seal_cipher_begin(&keyed->cipher, &keyed->out);
+}
+
 static enum dgraft_status keyed_init(struct keyed *keyed, const struct dgraft_key *key,
                                      const struct dgraft_seal_options *options)
 {
@@ -407,7 +446,8 @@ static enum dgraft_status keyed_init(struct keyed *keyed, const struct dgraft_ke
     }
 
     keyed->name = status == DGRAFT_OK ? dgraft_key_name(key) : 0;
-    if (options->side == DGRAFT_SIDE_PEER && dgraft_seal_cipher_begin(&keyed->cipher, &keyed->out)) {
+    keyed->side = options->side;
+    if (status == DGRAFT_OK && opens_aes(keyed)) {
         keyed->out.count = DGRAFT_SEAL_COUNT_OPENS_AES;
     }
     return status;
