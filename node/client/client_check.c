@@ -29,6 +29,7 @@ bool dgraft_client_check_is_due(const struct client_engine *client, const struct
 
 void dgraft_client_check_begin(struct client_engine *client, const struct client_request *request)
 {
+    client->may_have_checks = true;
     for (unsigned i = 0; i < client->awake_count; i++) {
         const struct client_request *other = client->requests[i];
         if (other != request && other->attempt.state == ATTEMPT_CHECKING &&
@@ -108,7 +109,12 @@ void dgraft_client_check_take(struct client_engine *client, const struct dgraft_
 
     /* Waiters are reads, so they check an address only once. */
     const bool concerns_waiters = sender == CLIENT_SENDER_OWN && (is_new || leader >= 0);
+    if (!concerns_waiters && !client->may_have_checks) {
+        return;
+    }
+
     const unsigned count = concerns_waiters ? client->awake_count : client->ordinary_count;
+    client->may_have_checks = false;
     for (unsigned i = 0; i < count; i++) {
         struct client_request *request = client->requests[i];
         const bool returns = leader >= 0 && request->server == CLIENT_LEADER &&
@@ -120,6 +126,9 @@ void dgraft_client_check_take(struct client_engine *client, const struct dgraft_
             (request->attempt.state == ATTEMPT_CHECKING && !dgraft_client_check_is_due(client, request, now_ns))) {
             dgraft_client_attempt_abandon(request);
             dgraft_client_attempt_restart(client, request, now_ns);
+        }
+        if (request->attempt.state == ATTEMPT_CHECKING) {
+            client->may_have_checks = true;
         }
     }
 }

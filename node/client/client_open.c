@@ -123,6 +123,8 @@ enum dgraft_status dgraft_client_open_with(const struct client_config *config, s
     client->timeout_ns = config->timeout_ns;
     client->interrupt = -1;
     client->version = 1;
+    dgraft_client_table_open(client);
+    dgraft_client_copies_open(client);
     const dgraft_time_ns begun_ns = client_now(client);
     enum dgraft_status status = servers_parse(client, config->servers, why, why_bytes);
     if (status == DGRAFT_OK) {

@@ -5,8 +5,8 @@
 
 static bool is_session_in_use(const struct client_engine *client)
 {
-    for (unsigned i = 0; i < client->ordinary_count; i++) {
-        if (client->requests[i]->session == client->session) {
+    for (const struct client_request *request = NULL; (request = client_next_basic(client, request)) != NULL;) {
+        if (request->session == client->session) {
             return true;
         }
     }
@@ -16,8 +16,7 @@ static bool is_session_in_use(const struct client_engine *client)
 /* Returns false if the session could forget a command under way, should a new one be done first. */
 static bool has_room(const struct client_engine *client)
 {
-    for (unsigned i = 0; i < client->ordinary_count; i++) {
-        const struct client_request *request = client->requests[i];
+    for (const struct client_request *request = NULL; (request = client_next_basic(client, request)) != NULL;) {
         if (request->session == client->session && client->sequence - request->sequence >= CLIENT_SESSION_SPAN) {
             return false;
         }

@@ -3,6 +3,7 @@
 #define CLIENT_SOCKET_H
 
 #include "client_engine.h"
+#include "shared_datagram.h"
 
 #include <dgraft/fragment.h>
 
@@ -19,6 +20,7 @@ struct client_socket {
     dgraft_time_ns port_tested_at_ns; /* when a datagram was last sent there only to cause such a report */
     bool was_refused;                 /* there has been one */
     unsigned singly_left;             /* so many more requests are sent unbatched */
+    struct shared_datagram shared;
 };
 
 struct client_keys {
@@ -71,8 +73,10 @@ dgraft_time_ns dgraft_client_socket_port_test_at(const struct client_engine *cli
                                                  const struct client_attempt *attempt);
 void dgraft_client_socket_note_port_test(struct client_engine *client, dgraft_time_ns now_ns);
 
-/* Takes a new socket if the address of a request without an answer has been silent for five seconds, unless other
- * servers are using the old one. Returns whether it did. */
+/* The first returns when the address of a request whose answer is late will have been silent for five seconds;
+ * UINT64_MAX: never. The second then takes a new socket, unless other servers use the old one, and returns whether it
+ * did. */
+dgraft_time_ns dgraft_client_socket_renew_at(struct client_engine *client, const struct client_request *request);
 bool dgraft_client_socket_renew(struct client_engine *client, const struct client_request *request,
                                 dgraft_time_ns now_ns);
 

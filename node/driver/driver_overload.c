@@ -80,12 +80,16 @@ void dgraft_driver_overload_begin(struct dgraft_driver *driver)
     }
 }
 
-bool dgraft_driver_overload_admit(struct driver_overload *overload, const struct dgraft_client_request *request)
+bool dgraft_driver_overload_admit(struct driver_overload *overload, const struct dgraft_frame *frame, size_t rest_bytes)
 {
+    const struct dgraft_client_request *request = &frame->request;
     if (request->payload_bytes > DROPPED_BYTES_MAX || !is_repeated_by_clients(request)) {
         return true;
     }
-    overload->requests++;
+
+    if (frame->frame_bytes == rest_bytes) { /* those that share a datagram count as one */
+        overload->requests++;
+    }
     return !overload->drops;
 }
 

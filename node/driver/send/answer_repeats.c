@@ -8,27 +8,36 @@
 #define SINGLY_ANSWERS 1024u /* after those */
 #define SPREAD_FACTOR  UINT64_C(0x9e3779b97f4a7c15)
 
-/* A client's sequences get consecutive bits, so they do not collide with each other. The result counts, because the
- * answer to a question that was postponed repeats nothing. */
-static uint32_t bit_of(const struct dgraft_client_answer *answer)
+/* Sets a bit. Returns whether it was set already. */
+static bool set_bit(uint64_t table[ANSWER_REPEATS_BITS / 64], uint64_t number)
 {
-    const uint64_t first = (answer->client * SPREAD_FACTOR + answer->result) * SPREAD_FACTOR >> 32;
-    return (uint32_t)((first + answer->sequence) % ANSWER_REPEATS_BITS);
+    uint64_t *word = &table[number % ANSWER_REPEATS_BITS / 64];
+    const uint64_t mask = UINT64_C(1) << number % 64;
+    const bool was_set = (*word & mask) != 0;
+    *word |= mask;
+    return was_set;
 }
 
-/* Sets a bit. Returns whether it was set already. */
-static bool set_bit(struct answer_repeats *repeats, uint32_t bit)
+/* Notes an answer, and returns whether it was noted already. The result counts, because the answer to a question that
+ * was postponed repeats nothing.
+ *
+ * In the first table a session's sequences get consecutive bits, so they do not collide with each other. But the runs of
+ * a client's many sessions overlap, and the second table tells those apart. */
+static bool was_sent(struct answer_repeats *repeats, const struct dgraft_client_answer *answer)
 {
-    const uint64_t mask = UINT64_C(1) << bit % 64;
-    if ((repeats->bits[bit / 64] & mask) != 0) {
+    if (repeats->count == COUNT_MAX) {
+        memset(repeats->in_order, 0, sizeof repeats->in_order);
+        memset(repeats->scattered, 0, sizeof repeats->scattered);
+        repeats->count = 0;
+    }
+
+    const uint64_t first = (answer->client * SPREAD_FACTOR + answer->result) * SPREAD_FACTOR >> 32;
+    const bool is_in_order = set_bit(repeats->in_order, first + answer->sequence);
+    const bool is_scattered = set_bit(repeats->scattered, (first + answer->sequence) * SPREAD_FACTOR >> 48);
+    if (is_in_order && is_scattered) {
         return true;
     }
 
-    if (repeats->count == COUNT_MAX) {
-        memset(repeats->bits, 0, sizeof repeats->bits);
-        repeats->count = 0;
-    }
-    repeats->bits[bit / 64] |= mask;
     repeats->count++;
     return false;
 }
@@ -41,7 +50,7 @@ bool dgraft_answer_repeats_note(struct answer_repeats *repeats, const struct dgr
         return false;
     }
 
-    if (set_bit(repeats, bit_of(answer))) {
+    if (was_sent(repeats, answer)) {
         if (++repeats->in_a_row >= LOST_BATCH_MIN) {
             repeats->singly_left = SINGLY_ANSWERS;
         }

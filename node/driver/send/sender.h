@@ -9,6 +9,7 @@
 #include "peers.h"
 #include "sender_flow.h"
 #include "sender_yield.h"
+#include "shared_datagram.h"
 
 /* How many bytes of records may be in all datagrams of one SEND, and in a frame that is sent in fragments on any
  * path. */
@@ -44,6 +45,7 @@ struct sender {
     pthread_mutex_t answers_lock;
     struct deferred_answer *answers; /* to clients, given by the state machine while it applies */
     struct answer_repeats repeats;
+    struct shared_datagram shared; /* of answers */
     struct sender_flow flow;
     struct sender_yield yield;
 };

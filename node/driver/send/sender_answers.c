@@ -61,6 +61,11 @@ static bool send_answer(struct sender *sender, const struct dgraft_address *to,
                                                                                     : 3,
                                           .singly = dgraft_answer_repeats_note(&sender->repeats, to, answer)};
 
+    if (dgraft_shared_datagram_add(&sender->shared, sender_client_transport(sender), &frame)) {
+        sender->frames_sent++;
+        sender->has_sent = true;
+        return true;
+    }
     return !dgraft_sender_send_frame(sender, &frame, (struct frame_options){.key = answer_key(answer)}).lacks_room;
 }
 

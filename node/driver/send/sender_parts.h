@@ -17,4 +17,10 @@ struct frame_sent dgraft_sender_send_pieces(struct sender *sender, const struct 
 /* Sends a beacon, if the transport needs one now. */
 void dgraft_sender_send_beacon(struct sender *sender);
 
+static inline struct dgraft_transport *sender_client_transport(const struct sender *sender)
+{
+    const struct dgraft_driver_options *options = &sender->base->options;
+    return options->client_transport != NULL ? options->client_transport : options->transport;
+}
+
 #endif

@@ -224,7 +224,10 @@ void deliver_duplicate(unsigned server, const struct client_request *request)
 static void serve_message(struct server *server, const struct dgraft_datagram *message)
 {
     struct dgraft_frame frame;
-    if (dgraft_frame_decode(message->bytes, message->size, NULL, 0, &frame) == DGRAFT_ACCEPT) {
+    for (size_t at = 0; at < message->size; at += frame.frame_bytes) {
+        if (dgraft_frame_decode(message->bytes + at, message->size - at, NULL, 0, &frame) != DGRAFT_ACCEPT) {
+            return;
+        }
         serve(server, &frame, &message->source);
     }
 }

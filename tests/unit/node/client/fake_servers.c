@@ -187,10 +187,12 @@ static void fake_request(struct fake *fake, const struct dgraft_address *to,
 static void fake_frame(struct fake *fake, const struct dgraft_datagram *message)
 {
     struct dgraft_frame frame;
-    cr_assert_eq(dgraft_frame_decode(message->bytes, message->size, NULL, 0, &frame), DGRAFT_ACCEPT);
-    cr_assert_eq(frame.header.type, DGRAFT_FRAME_CLIENT_REQUEST);
-    cr_assert_eq(frame.header.from, 0, "a client is no node");
-    fake_request(fake, &message->source, &frame.request);
+    for (size_t at = 0; at < message->size; at += frame.frame_bytes) {
+        cr_assert_eq(dgraft_frame_decode(message->bytes + at, message->size - at, NULL, 0, &frame), DGRAFT_ACCEPT);
+        cr_assert_eq(frame.header.type, DGRAFT_FRAME_CLIENT_REQUEST);
+        cr_assert_eq(frame.header.from, 0, "a client is no node");
+        fake_request(fake, &message->source, &frame.request);
+    }
 }
 
 void fake_turn(struct fake *fake)

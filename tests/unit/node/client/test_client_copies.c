@@ -80,7 +80,7 @@ Test(copies, mend_a_lost_command_of_a_caller)
 Test(copies, that_mend_a_loss_do_not_put_off_the_next_attempt)
 {
     open_busy(CALLER_SUBMIT, CLIENT_PERSISTENT);
-    world.client->copies.commands.usual_ns = 70 * MS; /* as after a time of slow answers */
+    world.client->command_copies.timer.usual_ns = 70 * MS; /* as after a time of slow answers */
     LEADER->lost_requests = 1;
     cr_assert_eq(call(CALLER_SUBMIT), DGRAFT_KV_DONE);
     cr_assert_eq(last.attempt.copies, 1);
@@ -187,8 +187,8 @@ Test(copies, are_not_made_of_a_request_in_fragments)
 Test(copies, are_not_made_over_tcp)
 {
     open_busy(KV_GET, CLIENT_PERSISTENT);
-    begin_unanswered();
     world.client->uses_tcp = true;
+    begin_unanswered();
     run_for(100 * MS);
     world.client->uses_tcp = false;
     cr_assert_eq(LEADER->requests, 1);

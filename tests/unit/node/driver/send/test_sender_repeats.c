@@ -25,6 +25,19 @@ Test(answer_repeats, leave_new_answers_in_their_batches)
     }
 }
 
+Test(answer_repeats, hardly_split_the_batches_of_a_client_with_many_sessions)
+{
+    const struct dgraft_address to = {.bytes = {1}, .size = 1};
+    unsigned singly = 0;
+    for (uint64_t i = 0; i < 100000; i++) {
+        const uint64_t session = i % 64;
+        const struct dgraft_client_answer answer = {.client = 1000 + session,
+                                                    .sequence = session * session * 1000000 + i / 64};
+        singly += dgraft_answer_repeats_note(&repeats, &to, &answer);
+    }
+    cr_assert_lt(singly, 500);
+}
+
 Test(answer_repeats, split_a_batch_that_is_repeated_and_the_next_ones)
 {
     for (uint64_t client = 1; client <= 100; client++) {
