@@ -125,6 +125,11 @@ enum dgraft_status dgraft_client_open_with(const struct client_config *config, s
     client->version = 1;
     dgraft_client_table_open(client);
     dgraft_client_copies_open(client);
+    dgraft_client_hold_open(client);
+    if (config->frontend->after_unknown == AFTER_UNKNOWN_LEAVE) { /* no command relies on the first session */
+        dgraft_client_widen(client);
+    }
+
     const dgraft_time_ns begun_ns = client_now(client);
     enum dgraft_status status = servers_parse(client, config->servers, why, why_bytes);
     if (status == DGRAFT_OK) {
@@ -165,6 +170,11 @@ void dgraft_client_close(struct client_engine *client)
 {
     if (client == NULL) {
         return;
+    }
+    if (dgraft_client_extras_remain(client)) {
+        dgraft_client_extras_want(client, 0);
+        (void)dgraft_client_extras_wake(client, client_now(client));
+        dgraft_client_flush(client);
     }
     dgraft_client_session_close(client);
     dgraft_client_socket_close(client);

@@ -148,6 +148,8 @@ static void change_cluster(struct client_engine *client, uint64_t number, dgraft
 {
     client->status_poll.is_confirmed = true;
     dgraft_client_session_forget(client);
+    dgraft_client_extras_forget(client);
+    dgraft_client_window_restart(client);
     dgraft_client_opening_pause(client);
     dgraft_client_search_forget_leader(client);
     end_search(&client->status_poll);

@@ -29,11 +29,13 @@ static bool is_repeated_by_clients(const struct dgraft_client_request *request)
     case KV_PUT:
     case KV_DELETE:
     case KV_OPEN:
+    case KV_OPEN_EXTRA:
     case KV_CANCEL:
     case KV_PUT_IF_ABSENT:
     case KV_PUT_IF_VALUE:
     case KV_DELETE_IF_VALUE:
     case CALLER_OPEN:
+    case CALLER_OPEN_EXTRA:
     case CALLER_SUBMIT:
     case CALLER_QUERY:
         return true;

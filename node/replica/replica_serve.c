@@ -47,6 +47,7 @@ void dgraft_replica_serve(void *context, struct dgraft_driver *driver, const str
 
     switch (request->request.kind) {
     case CALLER_OPEN:
+    case CALLER_OPEN_EXTRA:
     case CALLER_CLOSE:
     case CALLER_SUBMIT:
     case CALLER_QUERY:

@@ -27,7 +27,7 @@ dgraft_uses_private(raftctl_common PRIVATE restore) # verdict_visit.h
 # Commands for a running cluster
 raftctl_folder(store LINKS raftctl_common
     SOURCES command_delete.c command_get.c command_list.c command_load.c command_put.c
-            list_print.c load_import.c load_json.c load_progress.c load_walk.c store_change.c store_read.c
+            list_print.c load_import.c load_json.c load_lanes.c load_progress.c load_walk.c store_change.c store_read.c
             value_file.c)
 raftctl_folder(call LINKS raftctl_store PkgConfig::DGRAFT_SODIUM
     SOURCES call_options.c command_query.c command_submit.c)

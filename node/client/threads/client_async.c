@@ -5,7 +5,8 @@
 
 #include <stdlib.h>
 
-#define REPORTS_NS (5 * NS_PER_MS) /* then the other calls get a turn */
+#define REPORTS_NS    (5 * NS_PER_MS) /* then the other calls get a turn */
+#define REST_AFTER_NS (250 * NS_PER_MS)
 
 static _Thread_local const struct shared_client *served; /* by this thread */
 
@@ -44,6 +45,15 @@ static void take_cancelled(struct shared_client *shared)
     }
 }
 
+static void sleep_or_rest(struct shared_client *shared)
+{
+    const struct client_host *host = shared->settings.host;
+    const dgraft_time_ns wait_ns = atomic_load(&shared->needs_rest) ? REST_AFTER_NS : UINT64_MAX;
+    if (!host->scheduler->sleep(host->context, &shared->thread->woken, wait_ns)) {
+        dgraft_client_rest_if_idle(shared);
+    }
+}
+
 /* Returns false when the thread should end. */
 static bool serve_once(struct shared_client *shared)
 {
@@ -71,7 +81,7 @@ static bool serve_once(struct shared_client *shared)
     const bool is_needed = !shared->stopped || thread->call_count > 0;
     (void)pthread_mutex_unlock(&shared->lock);
     if (is_needed) {
-        shared_sleep(shared, &thread->woken);
+        sleep_or_rest(shared);
     }
     return is_needed;
 }

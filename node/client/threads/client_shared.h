@@ -9,7 +9,10 @@
  *
  * A runner whose question waits would keep the job for long, and cost each other call two context switches. So it
  * *lends* the job to the next thread that calls. While it is lent, the job may stay vacant between two calls, and the
- * lender checks every millisecond that they keep coming. */
+ * lender checks every millisecond that they keep coming.
+ *
+ * A client without calls *rests*: it closes its extra sessions. The last thread to leave a blocking call sees to that.
+ * After asynchronous calls the client's thread waits a moment first, because an event loop may be about to start more. */
 #ifndef CLIENT_SHARED_H
 #define CLIENT_SHARED_H
 
@@ -35,6 +38,8 @@ struct shared_client {
     unsigned forks;    /* when it was opened */
     int interrupt;     /* an eventfd that ends the runner's wait */
     atomic_uint users; /* the calls, the thread, and the program until it closes the client: the last one frees it */
+    atomic_uint blocking_count; /* threads in a blocking call */
+    atomic_bool needs_rest;     /* as of the last handover */
 
     pthread_mutex_t lock; /* for this group */
     struct client_link arrived;
@@ -84,6 +89,9 @@ void dgraft_client_unlock_and_interrupt(struct shared_client *shared);
 void dgraft_client_take_arrived(struct shared_client *shared);
 void dgraft_client_unlock_and_turn(struct shared_client *shared, const struct client_call *own, dgraft_time_ns wait_ns);
 void dgraft_client_unlock_and_hand_over(struct shared_client *shared);
+
+/* Lets the client rest, unless it has a runner or a blocking call. The lock is not held. */
+void dgraft_client_rest_if_idle(struct shared_client *shared);
 
 /* After a loan the thread is no runner, and must sleep on `woken`, its own semaphore. */
 bool dgraft_client_should_lend(const struct shared_client *shared, const struct client_call *own);

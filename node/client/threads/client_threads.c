@@ -226,6 +226,7 @@ void dgraft_client_unlock_and_hand_over(struct shared_client *shared)
 {
     dgraft_client_take_arrived(shared);
     sem_t *next = appoint_runner(shared);
+    atomic_store(&shared->needs_rest, next == NULL && dgraft_client_needs_rest(shared->queue.client));
     shared->has_runner = next != NULL;
     shared->runner_waits = false;
     shared->handovers++;
@@ -234,6 +235,21 @@ void dgraft_client_unlock_and_hand_over(struct shared_client *shared)
     if (next != NULL) {
         shared_wake(shared, next);
     }
+}
+
+void dgraft_client_rest_if_idle(struct shared_client *shared)
+{
+    (void)pthread_mutex_lock(&shared->lock);
+    if (shared->has_runner || atomic_load(&shared->blocking_count) > 0) {
+        (void)pthread_mutex_unlock(&shared->lock);
+        return;
+    }
+
+    shared->has_runner = true;
+    (void)pthread_mutex_unlock(&shared->lock);
+    dgraft_client_rest(shared->queue.client);
+    (void)pthread_mutex_lock(&shared->lock);
+    dgraft_client_unlock_and_hand_over(shared);
 }
 
 bool dgraft_client_should_lend(const struct shared_client *shared, const struct client_call *own)
@@ -304,6 +320,7 @@ void dgraft_client_perform(struct shared_client *shared, struct client_call *cal
 {
     dgraft_client_prepare_call(shared, call);
     (void)sem_init(&call->woken, 0, 0);
+    atomic_fetch_add(&shared->blocking_count, 1);
 
     (void)pthread_mutex_lock(&shared->lock);
     client_list_append(&shared->arrived, &call->link);
@@ -317,6 +334,10 @@ void dgraft_client_perform(struct shared_client *shared, struct client_call *cal
         has_ended = call->ended || be_runner(shared, call);
     }
     (void)sem_destroy(&call->woken);
+
+    if (atomic_fetch_sub(&shared->blocking_count, 1) == 1 && atomic_load(&shared->needs_rest)) {
+        dgraft_client_rest_if_idle(shared);
+    }
     if (call->was_stopped) {
         shared_note_refusal(shared);
     }

@@ -12,7 +12,8 @@ void dgraft_callers_time(const struct dgraft_replica *replica, enum callback_kin
 
 void dgraft_callers_count(struct dgraft_driver *driver, uint32_t kind, enum caller_outcome outcome)
 {
-    dgraft_counter_add(&dgraft_driver_recorded(driver)->caller_requests[kind - CALLER_OPEN][outcome], 1);
+    const uint32_t row = caller_kind_opens(kind) ? 0 : kind - CALLER_OPEN;
+    dgraft_counter_add(&dgraft_driver_recorded(driver)->caller_requests[row][outcome], 1);
 }
 
 static void count_answer(const struct caller_request *request, enum caller_outcome outcome)

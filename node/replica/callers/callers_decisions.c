@@ -72,7 +72,7 @@ void dgraft_callers_decide(struct caller_request *request, dgraft_term confirmed
         dgraft_callers_push(&request->replica->callers->questions, request);
     } else if (kind == CALLER_SUBMIT) {
         decide_command(request, sessions, applied, is_confirmed);
-    } else if (kind == CALLER_OPEN) {
+    } else if (caller_kind_opens(kind)) {
         dgraft_callers_open_session(request, sessions, applied);
     } else if (dgraft_callers_owns_session(sessions, &request->to.answer)) {
         (void)dgraft_callers_propose(request);

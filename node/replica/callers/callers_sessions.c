@@ -1,5 +1,6 @@
 /* Callers' sessions: proposes their opening, their commands and their end, and evicts idle ones (callers.h). */
 #include "callers.h"
+#include "extra_sessions.h"
 
 _Static_assert(CALLER_SESSIONS_MAX + CALLER_OPENINGS_MAX +
                        DGRAFT_MEMBERS_MAX * (FORWARD_COMMANDS_MAX / SESSION_WINDOW + 1) <
@@ -11,7 +12,7 @@ static void proposal_answered(void *context, const struct dgraft_proposal_answer
     struct caller_request *request = context;
     struct callers *callers = request->replica->callers;
     const uint32_t kind = request->to.answer.kind;
-    if (kind == CALLER_OPEN) {
+    if (caller_kind_opens(kind)) {
         callers->openings--;
     }
     if (dgraft_callers_is_eviction(request)) {
@@ -57,7 +58,7 @@ bool dgraft_callers_propose(struct caller_request *request)
     *proposal = (struct dgraft_proposal){.context = request, .answered = proposal_answered};
     if (id->kind == CALLER_CLOSE) {
         status = dgraft_driver_session_close(request->to.driver, proposal, id->client);
-    } else if (id->kind == CALLER_OPEN) {
+    } else if (caller_kind_opens(id->kind)) {
         proposal->session_token = dgraft_session_token(id->sequence);
         status = dgraft_driver_session_open(request->to.driver, proposal, CALLER_SESSION_NS);
     } else {
@@ -120,7 +121,11 @@ void dgraft_callers_open_session(struct caller_request *request, const struct se
         callers->aging = applied;
         callers->aging_since_ns = now_ns;
     }
-    if (callers->openings == CALLER_OPENINGS_MAX || !evict_idle_sessions(request->replica, sessions)) {
+
+    const bool is_extra = request->to.answer.kind == CALLER_OPEN_EXTRA;
+    if (is_extra && !extra_session_is_spare(sessions->count, callers->openings)) {
+        dgraft_callers_answer_plainly(request, DGRAFT_CLIENT_BUSY);
+    } else if (callers->openings == CALLER_OPENINGS_MAX || !evict_idle_sessions(request->replica, sessions)) {
         dgraft_callers_answer_plainly(request, DGRAFT_CLIENT_BUSY); /* until requests end, or sessions age */
     } else if (dgraft_callers_propose(request)) {
         callers->openings++;

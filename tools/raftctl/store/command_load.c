@@ -3,6 +3,7 @@
 #include "client_options.h"
 #include "commands.h"
 #include "load_import.h"
+#include "load_lanes.h"
 #include "load_progress.h"
 #include "load_walk.h"
 #include "min_max.h"
@@ -21,13 +22,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#define LANES           16u
-#define LANES_BYTES_MAX (4u * 1024 * 1024) /* total size of those under way; one request is always allowed */
-#define TURN_NS         (100 * NS_PER_MS)
-#define BURST_NS        (20 * NS_PER_MS) /* with --rate, lost time is made up for only this far */
-#define RATE_MAX        1000000u
-#define LINES_MAX       100u /* messages about single files */
-#define FOUND_BYTES     8u   /* before the value in the answer to GET */
+#define TURN_NS     (100 * NS_PER_MS)
+#define BURST_NS    (20 * NS_PER_MS) /* with --rate, lost time is made up for only this far */
+#define RATE_MAX    1000000u
+#define LINES_MAX   100u /* messages about single files */
+#define FOUND_BYTES 8u   /* before the value in the answer to GET */
 
 struct arguments {
     struct client_options client;
@@ -37,26 +36,15 @@ struct arguments {
     char **paths;  /* ends with NULL */
 };
 
-/* A request under way, and its file. */
-struct lane {
-    bool busy;
-    bool begun;
-    struct client_request ask;
-    uint8_t *payload;
-    char *path;
-    uint64_t file_bytes;
-};
-
 struct load {
     const char *program;
     bool check;
     struct client_engine *client;
     struct load_walk *walk;
-    FILE *import;          /* instead of `walk`, with --json */
-    struct load_pair next; /* read from `import`, and waiting; payload NULL: none */
+    FILE *import; /* instead of `walk`, with --json */
     struct load_progress progress;
-    struct lane lanes[LANES];
-    uint64_t lane_bytes;  /* size of those under way */
+    struct lanes lanes;
+    struct lane *ready;   /* prepared, and waiting for room; NULL: none */
     uint64_t interval_ns; /* between files */
     uint64_t next_ns;     /* when the next file may begin */
     bool ended;           /* do not read further files */
@@ -185,82 +173,45 @@ static bool lane_prepare(struct load *load, struct lane *lane, const struct load
         return false;
     }
 
-    *lane = (struct lane){.busy = true, .payload = payload, .path = strdup(entry->path), .file_bytes = entry->bytes};
+    *lane = (struct lane){.payload = payload, .path = strdup(entry->path), .file_bytes = entry->bytes};
     if (lane->path == NULL) {
         print_failed(load, entry->path, strerror(ENOMEM));
         free(payload);
-        lane->busy = false;
         return false;
     }
     if (!load->check) {
         lane->file_bytes = bytes - 8 - strlen(lane->path); /* its size when it was read */
     }
 
-    lane->ask = (struct client_request){.kind = load->check ? KV_GET : KV_PUT,
-                                        .payload = payload,
-                                        .payload_bytes = (uint32_t)bytes,
-                                        .server = CLIENT_LEADER};
-    load->lane_bytes += lane->file_bytes;
+    lane->ask.payload_bytes = (uint32_t)bytes;
     return true;
 }
 
-/* Returns whether a request for a payload's key is under way. */
-static bool is_under_way(const struct load *load, const uint8_t *payload)
-{
-    const uint32_t key_bytes = dgraft_get_u32(payload);
-    for (unsigned i = 0; i < LANES; i++) {
-        const struct lane *lane = &load->lanes[i];
-        if (lane->busy && dgraft_get_u32(lane->payload) == key_bytes &&
-            memcmp(lane->payload + 8, payload + 8, key_bytes) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Prepares the request for the next pair of an export. Returns false at the end, or if it must wait: requests may
- * overtake each other, and the last line for a key is to win. */
+/* Prepares the request for the next pair of an export. Returns false at the end. */
 static bool lane_prepare_pair(struct load *load, struct lane *lane)
 {
-    struct load_pair *pair = &load->next;
+    struct load_pair pair;
     char *place = NULL;
-    if (pair->payload == NULL && !load_import_next(load->import, pair)) {
+    if (!load_import_next(load->import, &pair)) {
         if (errno != 0) {
             print_failed(load, "the remaining keys", strerror(errno));
         }
         load->ended = true;
         return false;
     }
-    if (is_under_way(load, pair->payload)) {
-        return false;
-    }
-    if (asprintf(&place, "%s, line %" PRIu64, pair->path, pair->line) < 0) {
+    if (asprintf(&place, "%s, line %" PRIu64, pair.path, pair.line) < 0) {
         print_failed(load, "the remaining keys", strerror(ENOMEM));
+        free(pair.payload);
         load->ended = true;
         return false;
     }
 
-    const uint32_t key_end = 8 + dgraft_get_u32(pair->payload);
-    *lane = (struct lane){.busy = true,
-                          .ask = {.kind = load->check ? KV_GET : KV_PUT,
-                                  .payload = pair->payload,
-                                  .payload_bytes = load->check ? key_end : pair->payload_bytes,
-                                  .server = CLIENT_LEADER},
-                          .payload = pair->payload,
+    const uint32_t key_end = 8 + dgraft_get_u32(pair.payload);
+    *lane = (struct lane){.ask.payload_bytes = load->check ? key_end : pair.payload_bytes,
+                          .payload = pair.payload,
                           .path = place,
-                          .file_bytes = pair->payload_bytes - key_end};
-    load->lane_bytes += lane->file_bytes;
-    pair->payload = NULL;
+                          .file_bytes = pair.payload_bytes - key_end};
     return true;
-}
-
-static void lane_free(struct load *load, struct lane *lane)
-{
-    load->lane_bytes -= lane->file_bytes;
-    dgraft_client_clear(&lane->ask);
-    free(lane->payload);
-    free(lane->path);
-    *lane = (struct lane){.busy = false};
 }
 
 /* Compares a stored value with the lane's file or pair. Returns as value_file_compare. */
@@ -335,7 +286,7 @@ static void lane_end(struct load *load, struct lane *lane)
         load->progress.files++;
         load->progress.bytes += lane->file_bytes;
     }
-    lane_free(load, lane);
+    load_lane_free(lane);
 }
 
 /* Prepares the request for the next file, and skips entries that are not files. Returns false at the end. */
@@ -366,52 +317,57 @@ static bool lane_prepare_next(struct load *load, struct lane *lane)
     return false;
 }
 
-/* Prepares the next request. Returns false at the end, or if it is too early. */
-static bool lane_fill(struct load *load, struct lane *lane)
+/* Prepares the next request. Returns NULL at the end, or if it is too early. */
+static struct lane *lane_next(struct load *load)
 {
     const uint64_t now_ns = dgraft_client_clock();
-    if (load->ended || now_ns < load->next_ns ||
-        !(load->import != NULL ? lane_prepare_pair(load, lane) : lane_prepare_next(load, lane))) {
-        return false;
+    if (load->ended || now_ns < load->next_ns) {
+        return NULL;
     }
+
+    struct lane *lane = malloc(sizeof *lane);
+    if (lane == NULL) {
+        print_failed(load, "the remaining files", strerror(ENOMEM));
+        load->ended = true;
+        return NULL;
+    }
+    if (!(load->import != NULL ? lane_prepare_pair(load, lane) : lane_prepare_next(load, lane))) {
+        free(lane);
+        return NULL;
+    }
+
+    lane->ask.kind = load->check ? KV_GET : KV_PUT;
     load->next_ns = (now_ns - load->next_ns > BURST_NS ? now_ns - BURST_NS : load->next_ns) + load->interval_ns;
-    return true;
+    return lane;
 }
 
-/* Prepares requests and begins those that can. Returns how many are under way. */
-static unsigned lanes_begin(struct load *load)
+/* Begins requests in order, for as long as they have room. */
+static void begin_requests(struct load *load)
 {
-    unsigned busy = 0;
-    for (unsigned i = 0; i < LANES; i++) {
-        struct lane *lane = &load->lanes[i];
-        bool fits = load->lane_bytes < LANES_BYTES_MAX;
-        if (!lane->busy && (!fits || !lane_fill(load, lane))) {
-            continue;
-        }
-        if (!lane->begun && load->stopped) {
-            lane_free(load, lane);
-            continue;
-        }
-        if (!lane->begun) {
-            lane->begun = dgraft_client_begin(load->client, &lane->ask);
-        }
-        busy++;
+    if (load->stopped) {
+        load_lane_free(load->ready);
+        load->ready = NULL;
+        return;
     }
-    return busy;
+
+    while (load->ready != NULL || (load->ready = lane_next(load)) != NULL) {
+        if (!load_lanes_begin(&load->lanes, load->client, load->ready)) {
+            return;
+        }
+        load->ready = NULL;
+    }
 }
 
 static void run(struct load *load)
 {
-    for (unsigned busy = lanes_begin(load); busy > 0 || !load->ended; busy = lanes_begin(load)) {
-        if (busy == 0) {
+    load_lanes_init(&load->lanes);
+    for (begin_requests(load); load->lanes.count > 0 || !load->ended; begin_requests(load)) {
+        if (load->lanes.count == 0) {
             (void)nanosleep(&(struct timespec){.tv_nsec = BURST_NS / 2}, NULL);
         }
         dgraft_client_turn(load->client, TURN_NS);
-        for (unsigned i = 0; i < LANES; i++) {
-            struct lane *lane = &load->lanes[i];
-            if (lane->begun && lane->ask.outcome.state != CLIENT_UNDER_WAY) {
-                lane_end(load, lane);
-            }
+        for (struct lane *lane; (lane = load_lanes_take_ended(&load->lanes)) != NULL;) {
+            lane_end(load, lane);
         }
         load_progress_draw(&load->progress, dgraft_client_clock());
     }
@@ -484,6 +440,8 @@ int command_load(int argc, char **argv)
     if (load.client == NULL) {
         return exit_code;
     }
+
+    dgraft_client_widen(load.client); /* it has one put for a key at most, and stops when one is in doubt */
     if (arguments.json) {
         load.import = load_import_open(argv[0], arguments.paths, &load.progress);
     } else if ((load.walk = load_walk_open(arguments.paths)) == NULL) {
@@ -497,7 +455,6 @@ int command_load(int argc, char **argv)
     load.progress.begun_ns = dgraft_client_clock();
     run(&load);
     if (arguments.json) {
-        free(load.next.payload);
         (void)fclose(load.import);
     } else {
         load_walk_close(load.walk);
