@@ -13,11 +13,6 @@
  * control of their own. */
 #define SMALL_BYTES 1024u
 
-static struct client_growth *growth_of(struct client_engine *client, const struct client_request *request)
-{
-    return request->class_ == CLASS_READ ? &client->read_growth : &client->command_growth;
-}
-
 void dgraft_client_widen(struct client_engine *client)
 {
     client->read_growth = (struct client_growth){.basic = CLIENT_REQUESTS_MAX, .room_max = CLIENT_EXTRA_READS_MAX};
@@ -67,7 +62,7 @@ bool dgraft_client_window_admits(struct client_engine *client, struct client_req
     }
 
     age_windows(client);
-    const bool has_room = dgraft_growth_admits(growth_of(client, request));
+    const bool has_room = dgraft_growth_admits(client_growth_of(client, request));
     if (client_is_command(request) && request->retried.session == 0) {
         return find_session(client, request, has_room, now_ns);
     }
@@ -89,32 +84,37 @@ void dgraft_client_window_number(struct client_engine *client, struct client_req
 void dgraft_client_window_enter(struct client_engine *client, struct client_request *request)
 {
     if (is_counted(client, request)) {
-        request->serial = dgraft_growth_begin(growth_of(client, request), request->is_extra);
+        request->serial = dgraft_growth_begin(client_growth_of(client, request), request->is_extra);
     }
 }
 
 void dgraft_client_window_leave(struct client_engine *client, struct client_request *request)
 {
     if (request->serial != 0) {
-        dgraft_growth_end(growth_of(client, request), request->is_extra);
+        dgraft_growth_end(client_growth_of(client, request), request->is_extra);
         request->serial = 0;
     }
 }
 
-/* Only the first attempt of a new request shows how long the work takes. */
-static void measure_done(struct client_engine *client, const struct client_request *request, bool was_repeated)
+/* A request that has searched for the leader, or a retry, does not show how long the work takes. */
+static void measure_request(struct client_engine *client, const struct client_request *request)
 {
-    const bool is_timed = !was_repeated && request->retried.session == 0;
-    const dgraft_time_ns latency_ns = is_timed ? dgraft_sub_or_zero(client_now(client), request->begun_ns) + 1 : 0;
+    const dgraft_time_ns age_ns = dgraft_sub_or_zero(client_now(client), request->begun_ns) + 1;
+    const bool was_repeated = request->history.attempts > 1 || request->attempt.copied_at_ns != 0;
+    const bool has_searched = __builtin_popcountll(request->history.asked) > 1;
+    const bool is_timed = request->outcome.ending == ENDING_NONE && !has_searched && request->retried.session == 0;
     if (request->class_ == CLASS_SESSION && is_timed && request->kind == client->frontend->open_kind) {
-        dgraft_growth_note_alone(&client->command_growth, latency_ns);
+        dgraft_growth_note_first(&client->command_growth, age_ns);
     }
-    if (request->serial == 0) {
+    if (request->serial == 0 || request->outcome.ending == ENDING_DROPPED) {
         return;
     }
 
-    struct client_growth *growth = growth_of(client, request);
-    dgraft_growth_measure(growth, (struct growth_sample){request->serial, latency_ns, was_repeated});
+    struct client_growth *growth = client_growth_of(client, request);
+    dgraft_growth_measure(growth, (struct growth_sample){.serial = request->serial,
+                                                         .latency_ns = is_timed ? age_ns : 0,
+                                                         .unanswered_ns = dgraft_client_timed_out(request) ? age_ns : 0,
+                                                         .was_repeated = was_repeated});
     if (request->outcome.answer_bytes > SMALL_BYTES) {
         dgraft_growth_restart(growth);
     }
@@ -122,14 +122,7 @@ static void measure_done(struct client_engine *client, const struct client_reque
 
 void dgraft_client_window_note_end(struct client_engine *client, struct client_request *request)
 {
-    const bool was_repeated = request->history.attempts > 1 || request->attempt.copied_at_ns != 0;
-    if (request->outcome.ending == ENDING_NONE) {
-        measure_done(client, request, was_repeated);
-    } else if (request->serial != 0 && request->outcome.ending != ENDING_DROPPED) {
-        const struct growth_sample sample = {request->serial, 0, was_repeated || dgraft_client_timed_out(request)};
-        dgraft_growth_measure(growth_of(client, request), sample);
-    }
-
+    measure_request(client, request);
     if (request->serial != 0 && request->extra_session != NULL) {
         dgraft_client_extras_note_end(client, request);
     }

@@ -15,7 +15,7 @@ cd "$(dirname "$0")/../.."
 export LC_ALL=C
 build=$1
 FOLDERS=(system metrics protocol state flight directory driver/{private,base,jobs,log,peers,send,requests,forward,apply}
-    driver/{compact,reconcile,quarantine,snapshot,scrub,health} driver restore admin client/host client
+    driver/{compact,reconcile,quarantine,snapshot,scrub,health} driver restore admin client/host client/base client
     client/{threads,kv,caller} runtime replica/{base,callers,calls,bootstrap,operate} replica replica/{check,abi}
     testing/sim testing) # from the bottom up
 FOLDERS=("${FOLDERS[@]/#/node/}")

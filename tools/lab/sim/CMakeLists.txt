@@ -15,7 +15,8 @@ add_library(simulator STATIC
     host/sim_host.c
     kv/sim_kv.c kv/sim_kv_check.c kv/sim_kv_clients.c kv/sim_kv_nodes.c kv/sim_kv_operator.c kv/sim_kv_steady.c
     kv/sim_kv_world.c
-    life/sim_callers.c life/sim_callers_balancer.c life/sim_callers_clients.c life/sim_callers_overload.c life/sim_callers_program.c
+    life/sim_callers.c life/sim_callers_balancer.c life/sim_callers_busy.c life/sim_callers_clients.c
+    life/sim_callers_overload.c life/sim_callers_program.c life/sim_callers_queue.c
     life/sim_callers_recovery.c life/sim_callers_steady.c life/sim_callers_waiting.c
     life/sim_life.c life/sim_life_backup.c life/sim_life_member.c life/sim_life_program.c life/sim_life_restore.c
     life/sim_life_system.c life/sim_life_world.c

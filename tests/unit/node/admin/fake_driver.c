@@ -5,6 +5,7 @@
 #include <assert.h>
 #include <driver_backup.h>
 #include <driver_private.h>
+#include <sessions.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,6 +25,14 @@ enum dgraft_status dgraft_driver_session_open(struct dgraft_driver *driver, stru
     proposal->kind = DGRAFT_ENTRY_SESSION;
     driver->session_timeout_ns = timeout_ns;
     return dgraft_driver_propose(driver, proposal);
+}
+
+const struct sessions *dgraft_driver_sessions(const struct dgraft_driver *driver, dgraft_index *applied)
+{
+    static struct sessions sessions;
+    sessions.count = driver->session_count;
+    *applied = 0;
+    return &sessions;
 }
 
 enum dgraft_status dgraft_driver_session_close(struct dgraft_driver *driver, struct dgraft_proposal *proposal,

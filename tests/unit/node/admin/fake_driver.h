@@ -16,6 +16,7 @@ struct fake_answer {
 
 struct dgraft_driver {
     uint64_t sessions_bytes;
+    uint32_t session_count;
     enum dgraft_status propose_status; /* what propose and read return */
     enum dgraft_status read_status;
     struct dgraft_proposal *proposals[FAKE_MAX];

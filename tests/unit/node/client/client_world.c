@@ -285,7 +285,7 @@ static enum dgraft_status open_socket(void *context, struct dgraft_transport **o
     (void)snprintf(why, why_bytes, "no socket");
     char name[16];
     (void)snprintf(name, sizeof name, "c%u", ++world.sockets);
-    return dgraft_memory_open(world.hub, name, 1400, 64, out);
+    return dgraft_memory_open(world.hub, name, 1400, world.socket_datagrams, out);
 }
 
 static enum dgraft_status read_key(void *context, const char *path, struct dgraft_key *out, char *why, size_t why_bytes)
@@ -349,6 +349,7 @@ void world_begin(void)
     memset(&answers, 0, sizeof answers);
     world = (struct world){.members = {NULL, "10.0.0.1:7001", "10.0.0.2:7001", "10.0.0.3:7001"},
                            .names = {0, 1, 2, 3},
+                           .socket_datagrams = 64,
                            .frontend = dgraft_client_kv_frontend(),
                            .now_ns = 1000 * SECOND,
                            .hub = dgraft_memory_hub_open(deliver, NULL)};
@@ -356,7 +357,7 @@ void world_begin(void)
         struct server *server = &world.servers[i];
         *server = (struct server){.is_down = i > 3, .cluster = OWN, .node = i, .disk = 10 * i + 1, .leader = 1};
         cr_assert_eq(
-            dgraft_memory_open(world.hub, (const char[]){'s', (char)('0' + i), 0}, 1400, 64, &server->transport),
+            dgraft_memory_open(world.hub, (const char[]){'s', (char)('0' + i), 0}, 1400, 512, &server->transport),
             DGRAFT_OK);
     }
 }

@@ -40,6 +40,7 @@ struct world {
     unsigned second_address;      /* the server that every name also stands for; 0: none */
     struct dgraft_key key_file;   /* kind 0: it cannot be read */
     unsigned sockets;             /* how many the client has opened */
+    unsigned socket_datagrams;    /* so many fit into each */
     unsigned stuck_socket;        /* datagrams from this one are lost; 0: none */
     unsigned stuck_server;        /* only those to this server; 0: all */
     unsigned lookups;             /* how many the client has begun */

@@ -241,3 +241,24 @@ Test(session, a_duplicate_that_meets_an_eviction_is_not_submitted_again)
     cr_assert_eq(leader.applied, 2, "the command was applied twice");
     cr_assert_eq(state, CLIENT_UNKNOWN);
 }
+
+Test(kv_session, is_the_only_one_however_many_changes_wait, .init = world_begin, .fini = world_end)
+{
+    static const uint8_t payload[] = {1, 0, 0, 0, 0, 0, 0, 0, 'k'};
+    static struct client_request puts[100];
+    open_client(ALL, 10 * SECOND, CLIENT_PERSISTENT);
+    world.round_trip_ns = 20 * MS;
+    for (unsigned round = 0; round < 10; round++) {
+        unsigned count = 0;
+        do {
+            puts[count] = (struct client_request){
+                .kind = KV_PUT, .payload = payload, .payload_bytes = sizeof payload, .server = CLIENT_LEADER};
+        } while (dgraft_client_begin(world.client, &puts[count]) && ++count <= 2 * CLIENT_SESSION_SPAN);
+
+        cr_assert_leq(count, CLIENT_SESSION_SPAN + 1);
+        for (unsigned i = 0; i < count; i++) {
+            finish(&puts[i]);
+        }
+    }
+    cr_assert_eq(world.servers[1].requests, world.servers[1].puts + 1);
+}

@@ -2,6 +2,7 @@
 #include "stored_rig.h"
 
 #include <criterion/criterion.h>
+#include <extra_sessions.h>
 #include <string.h>
 
 enum { SETTLE_MS = 20, BURST = 32, AGING_MS = 2 * CALLER_EVICT_AFTER_NS / RIG_MS };
@@ -131,4 +132,31 @@ Test(callers_sessions, one_with_a_command_under_way_is_not_evicted)
     send_request(CALLER_SUBMIT, second, 2);
     rig_run(&cluster, SETTLE_MS);
     cr_assert_eq(answer.result, DGRAFT_CLIENT_NO_SESSION, "the next session is evicted instead");
+}
+
+Test(callers_sessions, extra_ones_leave_room_for_first_ones)
+{
+    for (unsigned number = 0; number < 2 * EXTRA_SESSIONS_BELOW; number++) {
+        send_request(CALLER_OPEN_EXTRA, 0, number);
+        rig_run(&cluster, number % BURST == 0 ? SETTLE_MS : 0);
+    }
+    rig_run(&cluster, SETTLE_MS);
+
+    dgraft_index applied = 0;
+    cr_assert_eq(dgraft_driver_sessions(cluster.nodes[leader].driver, &applied)->count, EXTRA_SESSIONS_BELOW);
+    send_request(CALLER_OPEN_EXTRA, 0, 2 * EXTRA_SESSIONS_BELOW);
+    rig_run(&cluster, SETTLE_MS);
+    cr_assert_eq(answer.result, DGRAFT_CLIENT_BUSY);
+    (void)expect_done(CALLER_SUBMIT, expect_done(CALLER_OPEN, 0, 0), 1);
+}
+
+Test(callers_sessions, extra_openings_under_way_leave_room_for_a_first_one)
+{
+    for (unsigned number = 1; number <= CALLER_OPENINGS_MAX; number++) {
+        send_request(CALLER_OPEN_EXTRA, 0, number);
+    }
+    send_request(CALLER_OPEN, 0, 0);
+    rig_run(&cluster, SETTLE_MS);
+    cr_assert_eq(answer.kind, CALLER_OPEN);
+    cr_assert_eq(answer.result, DGRAFT_CLIENT_OK);
 }

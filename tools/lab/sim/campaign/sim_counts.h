@@ -252,6 +252,11 @@
     X(CALLERS_POLLED, "queries of callers that polled until the answer")                                               \
     X(CALLERS_OVERLOAD, "overloads of queries")                                                                        \
     X(CALLERS_STEADY, "steady loads of a caller that fitted again after a fault")                                      \
+    X(CALLERS_BUSY, "callers with hundreds of calls in flight")                                                        \
+    X(CALLERS_EXTRA_OPENED, "extra sessions that were opened")                                                         \
+    X(CALLERS_EXTRA_REFUSED, "extra sessions that a leader could not spare")                                           \
+    X(CALLERS_EXTRA_EVICTED, "extra sessions that were evicted")                                                       \
+    X(CALLERS_EXTRA_LEFT, "UNKNOWN commands that left an extra session to their retries")                              \
     X(CALLERS_EVICTED_IDLE, "commands of idle callers that had been evicted")                                          \
     X(CALLERS_EVICTED_COPY, "duplicates of applied commands that met an eviction")                                     \
     X(CALLERS_CROWD, "commands whose session a crowd had ended")                                                       \

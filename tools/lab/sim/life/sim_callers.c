@@ -45,9 +45,9 @@ void sim_callers_operate(struct sim_life_world *world)
     if (!world->is_faulty || member == NULL || callers->clients[0].client == NULL) {
         return;
     }
-    if (kind < 4) {
+    if (kind < 4 && callers->busy == NULL) {
         sim_callers_reopen(&callers->clients[sim_random_below(world->random, SIM_CALLERS_COUNT)]);
-    } else if (kind < 6 && callers->may_upgrade) {
+    } else if (kind >= 4 && kind < 6 && callers->may_upgrade) {
         dgraft_sim_task_start(&member->host.process.task, upgrade_cluster, member);
     } else if (kind >= 6 && kind < 9) {
         dgraft_sim_task_start(&member->host.process.task, take_leadership, member);
@@ -85,8 +85,7 @@ static bool has_succeeded(const struct sim_callers_client *client, uint64_t sinc
            (client->submit_ns >= since_ns || client->world->submitted == SIM_LIFE_COMMANDS_MAX);
 }
 
-/* A leader gets the callbacks, and followers stay without them. Returns NULL unless a leader has them already. */
-static const struct sim_life_member *equip_leader(struct sim_life_world *world)
+const struct sim_life_member *sim_callers_equip_leader(struct sim_life_world *world)
 {
     struct sim_life_member *leader = sim_callers_find_leader(world);
     if (leader != NULL && dgraft_node_set_has(world->callers->lacking, leader->id)) {
@@ -102,7 +101,7 @@ static bool answers_waiters(struct sim_life_world *world)
     bool holds = sim_life_wait(world, sim_life_draw_ms(world, 1, 2000));
     sim_life_end_faults(world);
     for (const uint64_t until_ns = world->now_ns + WATCH_NS; holds && world->now_ns < until_ns;) {
-        holds = sim_callers_watch_waiters(world, equip_leader(world)) && sim_life_wait(world, POLL_NS);
+        holds = sim_callers_watch_waiters(world, sim_callers_equip_leader(world)) && sim_life_wait(world, POLL_NS);
     }
     return holds;
 }
@@ -113,7 +112,7 @@ static bool calls_succeed(struct sim_life_world *world)
     const uint64_t since_ns = world->now_ns;
     sim_life_end_faults(world);
     for (uint32_t i = 0; i < SIM_CALLERS_COUNT;) {
-        (void)equip_leader(world);
+        (void)sim_callers_equip_leader(world);
         if (has_succeeded(&world->callers->clients[i], since_ns)) {
             i++;
         } else if (world->now_ns - since_ns > SETTLE_NS) {
@@ -276,13 +275,15 @@ static bool serves_callers(struct sim_life_world *world)
 {
     struct sim_callers *callers = world->callers;
     const uint64_t ending = sim_random_below(world->random, 100);
-    const bool has_evictions = world->run->options.seed % EVICTIONS_EVERY == 0;
-    const bool is_steady = world->run->options.seed % STEADY_EVERY == 0 && !has_evictions;
+    const uint64_t seed = world->run->options.seed;
+    const bool has_evictions = seed % EVICTIONS_EVERY == 0;
+    const bool is_steady = seed % STEADY_EVERY == 0 && !has_evictions;
+    const bool is_busy = seed % SIM_CALLERS_BUSY_EVERY == 2 && !has_evictions && !is_steady;
 
-    draw_plan(world, ending < 4 || has_evictions);
+    draw_plan(world, ending < 4 || has_evictions || (is_busy && sim_callers_busy_meets_crowd(seed)));
     callers->waiters = ending >= 60 && ending < 95 && !has_evictions && !is_steady ? SIM_CALLERS_WAITERS : 0;
-    if (ending >= 30 && ending < 95 && !has_evictions && world->run->options.seed % 4 == 1) {
-        callers->balancer = (enum sim_balancer)(1 + world->run->options.seed / 4 % SIM_BALANCER_FIREWALL);
+    if (ending >= 30 && ending < 95 && !has_evictions && seed % 4 == 1) {
+        callers->balancer = (enum sim_balancer)(1 + seed / 4 % SIM_BALANCER_FIREWALL);
     }
 
     bool holds = sim_life_is_founded(world);
@@ -292,6 +293,9 @@ static bool serves_callers(struct sim_life_world *world)
     }
 
     holds = holds && sim_life_recovers(world, 12000);
+    if (holds && is_busy) {
+        holds = calls_succeed(world) && sim_callers_survive_busily(world);
+    }
     if (holds && has_evictions) {
         holds = calls_succeed(world) && sim_callers_survive_evictions(world);
     } else if (holds && is_steady) {

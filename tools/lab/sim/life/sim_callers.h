@@ -5,9 +5,11 @@
  *
  *   sim_callers.c          what a seed draws, the operator, and the crowd
  *   sim_callers_balancer.c one address before all members, for callers that come by TCP
+ *   sim_callers_busy.c     hundreds of calls in flight, and extra sessions
  *   sim_callers_clients.c  the callers, their host and their retries
  *   sim_callers_overload.c more questions than a slow `query` can answer
  *   sim_callers_program.c  `accept`, `query` and replies, and the rules for calls
+ *   sim_callers_queue.c    asynchronous calls, for the busy and the steady caller
  *   sim_callers_recovery.c one lost datagram, and the eviction of idle and paused callers
  *   sim_callers_steady.c   calls at a fixed rate, with the rules of sim_steady.h
  *   sim_callers_waiting.c  questions that `query` postpones
@@ -29,6 +31,8 @@
  *   L-CALL-OVERLOAD Under overload, most runs of `query` are for a caller that still waits.
  *   L-CALL-LOSS     In a calm cluster, one lost datagram costs a small call less than 200 ms, besides round trips.
  *   L-CALL-IDLE     A caller that is evicted after five idle seconds loses no command, even if answers are slow.
+ *   L-CALL-WINDOW   In a calm cluster, a busy caller soon has hundreds of calls in flight, and then closes its extra
+ *                   sessions.
  *   L-CALL          Each try ends within its timeout. Soon after the faults, every command has an outcome and new calls
  *                   succeed, if the leader has the callbacks. */
 #ifndef SIM_CALLERS_H
@@ -46,6 +50,7 @@
 #define SIM_CALLERS_WAITERS           2u /* further threads, whose questions wait */
 #define SIM_CALLERS_WANTED_BYTES      4u
 #define SIM_CALLERS_COMMAND_BYTES_MAX 10000u
+#define SIM_CALLERS_BUSY_EVERY        5u /* seeds */
 
 _Static_assert(SIM_CALLERS_COUNT <= SIM_LIFE_MEMBERS_MAX + 1, "events name a caller in the place of a member");
 
@@ -121,6 +126,7 @@ struct sim_callers {
     bool may_upgrade;
     bool has_met_crowd;
     struct sim_recovery *recovery;                  /* NULL: no scene of sim_callers_recovery.c is under way */
+    struct sim_busy *busy;                          /* NULL: the first caller is not busy */
     uint64_t answer_delay_ns;                       /* datagrams to the callers take so much longer */
     struct sim_overload *overload;                  /* NULL: none is under way */
     uint64_t replaced_ns[SIM_LIFE_MEMBERS_MAX + 1]; /* when each member last started or loaded a state */
@@ -138,6 +144,8 @@ static inline void sim_callers_count(struct sim_life_world *world, enum sim_coun
 void sim_callers_operate(struct sim_life_world *world);
 /* Returns the leader of the newest term; NULL: none. */
 struct sim_life_member *sim_callers_find_leader(struct sim_life_world *world);
+/* A leader gets the callbacks, and followers stay without them. Returns NULL unless a leader has them already. */
+const struct sim_life_member *sim_callers_equip_leader(struct sim_life_world *world);
 const struct sessions *sim_callers_sessions_of(const struct sim_life_member *member);
 /* Sends a burst of requests for sessions that are never used or closed. */
 void sim_callers_send_openings(struct sim_life_world *world, dgraft_node_id leader);
@@ -146,6 +154,13 @@ void sim_callers_send_openings(struct sim_life_world *world, dgraft_node_id lead
 enum dgraft_status sim_callers_open_balancer(void *client, struct dgraft_transport **out, char *why, size_t why_bytes);
 bool sim_callers_balancer_relays(struct dgraft_transport *transport, const struct dgraft_address *address);
 void sim_callers_balancer_tag_peer(struct dgraft_transport *transport, dgraft_node_id member);
+
+/* sim_callers_busy.c */
+/* For a caller without calls, in a calm cluster. Returns false after a finding. */
+bool sim_callers_survive_busy_load(struct sim_callers_client *client);
+bool sim_callers_busy_meets_crowd(uint64_t seed);
+/* Shows the scene a datagram from or to a caller. Returns whether it is lost. */
+bool sim_callers_busy_loses(struct sim_life_world *world, const uint8_t *bytes, size_t size);
 
 /* sim_callers_clients.c */
 /* Replaces the caller by a new one, which retries the commands that were under way. */
@@ -173,10 +188,14 @@ bool sim_callers_survive_overload(struct sim_life_world *world, const struct sim
 /* In `query`: keeps the member busy if this is one of the slow questions. */
 void sim_callers_spend_time(struct sim_life_member *member, const uint8_t *question, size_t size);
 
-/* sim_callers_recovery.c. Call the first three after the faults. They return false after a finding. */
+/* sim_callers_recovery.c. Call the first four after the faults. They return false after a finding. */
 bool sim_callers_survive_losses(struct sim_life_world *world);
 bool sim_callers_survive_evictions(struct sim_life_world *world);
 bool sim_callers_survive_steadily(struct sim_life_world *world);
+bool sim_callers_survive_busily(struct sim_life_world *world);
+/* In a scene: lets a crowd come until it has ended a session; returns whether the scene's first leader still leads. */
+bool sim_callers_evict_session(struct sim_life_world *world, uint64_t session);
+bool sim_callers_is_calm(struct sim_life_world *world);
 /* Shows the scene a datagram from or to a caller. Returns whether it is lost. */
 bool sim_callers_intercept(struct sim_life_world *world, const struct dgraft_address *from,
                            const struct dgraft_address *to, const uint8_t *bytes, size_t size);
@@ -184,6 +203,8 @@ bool sim_callers_intercept(struct sim_life_world *world, const struct dgraft_add
 /* sim_callers_steady.c */
 /* For a caller without calls, in a calm cluster. Returns false after a finding. */
 bool sim_callers_survive_steady_load(struct sim_callers_client *client);
+
+/* sim_callers_queue.c */
 /* Returns when the next step is due. */
 uint64_t sim_callers_steady_step(struct sim_steady_caller *caller);
 /* Returns whether a datagram between this host and another one is lost, where one of them is the callers'. */

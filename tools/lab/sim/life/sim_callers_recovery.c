@@ -44,6 +44,9 @@ bool sim_callers_intercept(struct sim_life_world *world, const struct dgraft_add
     if (recovery == NULL) {
         return false;
     }
+    if (world->callers->busy != NULL && sim_callers_busy_loses(world, bytes, size)) {
+        return true;
+    }
     if (world->callers->clients[0].steady != NULL) {
         return sim_callers_steady_loses(world->callers->clients[0].steady, dgraft_sim_host_of(from));
     }
@@ -83,7 +86,7 @@ static dgraft_term leader_term(struct sim_life_world *world)
     return leader != NULL ? dgraft_driver_leadership(leader->host.process.driver).own_term : 0;
 }
 
-static bool is_calm(struct sim_life_world *world)
+bool sim_callers_is_calm(struct sim_life_world *world)
 {
     const dgraft_term term = world->callers->recovery->term;
     return term != 0 && leader_term(world) == term;
@@ -134,7 +137,7 @@ static bool survives_loss(struct sim_callers_client *client)
     const bool has_lost = recovery->lose_in == 0;
     const uint64_t duration_ns = world->now_ns - begun_ns;
     recovery->lose_in = 0;
-    if (!has_lost || !is_calm(world)) {
+    if (!has_lost || !sim_callers_is_calm(world)) {
         return true;
     }
     if (!was_done(client) || duration_ns >= LOSS_NS + ROUND_TRIPS_NS) {
@@ -164,11 +167,11 @@ static bool has_session(const struct sim_life_member *leader, uint64_t session)
 }
 
 /* The crowd fills the table in less than CALLER_PROMPT_NS, so only the leader's own bound delays the eviction. */
-static bool evict_session(struct sim_life_world *world, uint64_t session)
+bool sim_callers_evict_session(struct sim_life_world *world, uint64_t session)
 {
     const uint64_t until_ns = world->now_ns + TIMEOUT_NS / 2;
     world->callers->has_met_crowd = true;
-    while (is_calm(world) && has_session(sim_callers_find_leader(world), session)) {
+    while (sim_callers_is_calm(world) && has_session(sim_callers_find_leader(world), session)) {
         const struct sim_life_member *leader = sim_callers_find_leader(world);
         const bool is_full = sim_callers_sessions_of(leader)->count >= CALLER_SESSIONS_MAX;
         if (world->now_ns > until_ns) {
@@ -211,8 +214,8 @@ static bool evict_paused_caller(struct sim_life_world *world)
     recovery->loses_answer = true;
     bool holds = make_call(client, CALLER_SUBMIT);
     recovery->loses_answer = false;
-    holds = holds && evict_session(world, client->calls[0].ask.session);
-    if (holds && is_calm(world)) {
+    holds = holds && sim_callers_evict_session(world, client->calls[0].ask.session);
+    if (holds && sim_callers_is_calm(world)) {
         holds = deliver_duplicate(world);
     }
 
@@ -236,11 +239,12 @@ static bool evict_callers(struct sim_life_world *world)
     }
 
     for (struct sim_callers_client *client = callers->clients; client < paused_client(world); client++) {
-        const bool is_evicted = is_calm(world) && !has_session(sim_callers_find_leader(world), client->session);
+        const bool is_evicted =
+            sim_callers_is_calm(world) && !has_session(sim_callers_find_leader(world), client->session);
         if (!make_call(client, CALLER_SUBMIT)) {
             return false;
         }
-        if (is_evicted && is_calm(world)) {
+        if (is_evicted && sim_callers_is_calm(world)) {
             if (!was_done(client)) {
                 return sim_check_fail(&world->run->check, "L-CALL-IDLE: command %u is lost, and answers take %llu ms",
                                       client->calls[0].number,
@@ -272,7 +276,7 @@ static bool run_scene(struct sim_life_world *world, bool (*scene)(struct sim_lif
     }
 
     callers->recovery = &recovery;
-    if (holds && is_calm(world) && world->submitted + COMMANDS_NEEDED < SIM_LIFE_COMMANDS_MAX) {
+    if (holds && sim_callers_is_calm(world) && world->submitted + COMMANDS_NEEDED < SIM_LIFE_COMMANDS_MAX) {
         holds = scene(world);
     }
 
@@ -305,4 +309,14 @@ static bool load_first_caller(struct sim_life_world *world)
 bool sim_callers_survive_steadily(struct sim_life_world *world)
 {
     return run_scene(world, load_first_caller);
+}
+
+static bool keep_first_caller_busy(struct sim_life_world *world)
+{
+    return sim_callers_survive_busy_load(&world->callers->clients[0]);
+}
+
+bool sim_callers_survive_busily(struct sim_life_world *world)
+{
+    return run_scene(world, keep_first_caller_busy);
 }

@@ -1,12 +1,12 @@
 /* Decides how many requests of one class may be under way beyond the basic window. Pure arithmetic.
  *
- * A *round* begins when a request finds the window full, and ends with the answer to the last one that fitted. That
- * answer has waited behind the whole window, so it shows what the window costs:
+ * A *round* begins with an extra request, or when a request finds the window full. It ends with the answer to the newest
+ * request of that time. That answer has waited behind all the others, so it shows what the window costs:
  *
- *   - The window grows if the answer has met hardly any queue. It doubles, or grows by an eighth once it has shrunk.
- *   - It halves if every answer of the round has met a long queue, or if many requests had to be repeated.
+ *   - A full window grows if the answer has met hardly any queue. It doubles, or grows by an eighth once it has shrunk.
+ *   - Any window halves if every answer of the round has met a long queue, or if many requests had to be repeated.
  *
- * So a window changes only while requests wait for room, at most once in a round trip, and never before its last growth
+ * So a window grows only while requests wait for room, at most once in a round trip, and never before its last growth
  * has been paid for. A window that is not used shrinks within two seconds. */
 #ifndef CLIENT_GROWTH_H
 #define CLIENT_GROWTH_H
@@ -17,13 +17,15 @@
 
 /* How a request has ended. */
 struct growth_sample {
-    uint64_t serial;           /* from dgraft_growth_begin */
-    dgraft_time_ns latency_ns; /* 0: it says nothing about queues */
-    bool was_repeated;         /* it was lost, turned away, or never answered */
+    uint64_t serial;              /* from dgraft_growth_begin */
+    dgraft_time_ns latency_ns;    /* at most; 0: it says nothing about queues */
+    dgraft_time_ns unanswered_ns; /* how long it was under way when its time was up; 0: it has not timed out */
+    bool was_repeated;            /* it was lost, or turned away */
 };
 
 struct growth_round {
     uint64_t last; /* the serial whose answer ends it; 0: none is under way */
+    bool is_full;  /* it began with a full window */
     unsigned answers;
     unsigned repeated;
     dgraft_time_ns quickest_ns; /* 0: none */
@@ -48,6 +50,7 @@ struct client_growth {
     uint64_t serial;            /* of the newest request, extra or not */
     uint64_t shrunk_at;         /* requests up to this serial have begun in a larger window; 0: it has not shrunk */
     dgraft_time_ns shortest_ns; /* the latency without a queue; 0: unknown */
+    unsigned stuck_periods;     /* in a row, with a full basic window */
     struct growth_round round;
     struct growth_period period;
 };
@@ -61,8 +64,12 @@ void dgraft_growth_end(struct client_growth *growth, bool is_extra);
 
 void dgraft_growth_measure(struct client_growth *growth, struct growth_sample sample);
 
-/* Notes a latency that no request of this client has lengthened. */
-void dgraft_growth_note_alone(struct client_growth *growth, dgraft_time_ns latency_ns);
+/* Gives a first idea of the latency without a queue, before a burst of requests. */
+void dgraft_growth_note_first(struct client_growth *growth, dgraft_time_ns latency_ns);
+
+/* Returns how long a busy client waits before it repeats a request, so that a long path does not look like a lossy one;
+ * 0: it is not busy. */
+dgraft_time_ns dgraft_growth_patience_ns(const struct client_growth *growth);
 
 /* Call it often. Returns whether a period has ended. */
 bool dgraft_growth_age(struct client_growth *growth, dgraft_time_ns now_ns);

@@ -17,6 +17,8 @@
 /* So many queued requests keep a leader busy. More would only take the room that it has for other clients. */
 #define QUEUED_MAX 256u
 
+#define STUCK_PERIODS 10u /* after so many in a full basic window, its latency is no longer taken for a queue */
+
 #define REPEATED_PARTS 16u /* a larger part of a round's requests shows an overflow */
 
 static dgraft_time_ns quicker_of(dgraft_time_ns known_ns, dgraft_time_ns latency_ns)
@@ -31,19 +33,24 @@ bool dgraft_growth_admits(struct client_growth *growth)
     }
 
     growth->period.was_full = true;
-    if (growth->round.last == 0) {
-        growth->round = (struct growth_round){.last = growth->serial};
+    if (growth->round.last == 0 || !growth->round.is_full) {
+        growth->round = (struct growth_round){.last = growth->serial, .is_full = true};
     }
     return false;
 }
 
 uint64_t dgraft_growth_begin(struct client_growth *growth, bool is_extra)
 {
+    growth->serial++;
     if (is_extra) {
         growth->under_way++;
         growth->period.peak = dgraft_max32(growth->period.peak, growth->under_way);
     }
-    return ++growth->serial;
+
+    if (is_extra && growth->round.last == 0) {
+        growth->round = (struct growth_round){.last = growth->serial};
+    }
+    return growth->serial;
 }
 
 void dgraft_growth_end(struct client_growth *growth, bool is_extra)
@@ -65,11 +72,22 @@ static void shrink_to(struct client_growth *growth, unsigned room)
     growth->shrunk_at = growth->serial;
 }
 
+static dgraft_time_ns long_queue_ns(const struct client_growth *growth)
+{
+    return UNQUEUED_TIMES * growth->shortest_ns + LONG_QUEUE_NS;
+}
+
+/* The window must halve before repetitions lengthen a queue. */
+dgraft_time_ns dgraft_growth_patience_ns(const struct client_growth *growth)
+{
+    const bool is_busy = growth->room > 0 || growth->period.was_full || growth->stuck_periods > 0;
+    return is_busy ? long_queue_ns(growth) + growth->shortest_ns / 2 : 0;
+}
+
 static bool shows_overload(const struct client_growth *growth)
 {
     const struct growth_round *round = &growth->round;
-    return round->repeated > round->answers / REPEATED_PARTS ||
-           round->quickest_ns > UNQUEUED_TIMES * growth->shortest_ns + LONG_QUEUE_NS;
+    return round->repeated > round->answers / REPEATED_PARTS || round->quickest_ns > long_queue_ns(growth);
 }
 
 static bool shows_spare_capacity(const struct client_growth *growth, dgraft_time_ns latency_ns)
@@ -86,7 +104,7 @@ static void end_round(struct client_growth *growth, dgraft_time_ns latency_ns)
         if (growth->room > 0) {
             shrink_to(growth, (unsigned)dgraft_sub_or_zero((growth->basic + growth->room) / 2, growth->basic));
         }
-    } else if (latency_ns != 0 && shows_spare_capacity(growth, latency_ns)) {
+    } else if (growth->round.is_full && latency_ns != 0 && shows_spare_capacity(growth, latency_ns)) {
         growth->room = grown_room(growth);
         growth->next_room = grown_room(growth);
     } else {
@@ -95,24 +113,31 @@ static void end_round(struct client_growth *growth, dgraft_time_ns latency_ns)
     growth->round.last = 0;
 }
 
-void dgraft_growth_note_alone(struct client_growth *growth, dgraft_time_ns latency_ns)
+static void note_latency(struct client_growth *growth, dgraft_time_ns latency_ns)
 {
     growth->shortest_ns = quicker_of(growth->shortest_ns, latency_ns);
     growth->period.quickest_ns = quicker_of(growth->period.quickest_ns, latency_ns);
+}
+
+void dgraft_growth_note_first(struct client_growth *growth, dgraft_time_ns latency_ns)
+{
+    if (growth->shortest_ns == 0) {
+        note_latency(growth, latency_ns);
+    }
 }
 
 void dgraft_growth_measure(struct client_growth *growth, struct growth_sample sample)
 {
     struct growth_round *round = &growth->round;
     if (sample.latency_ns != 0) {
-        dgraft_growth_note_alone(growth, sample.latency_ns);
+        note_latency(growth, sample.latency_ns);
     }
     if (round->last == 0 || sample.serial <= growth->shrunk_at) {
         return;
     }
 
     round->answers++;
-    round->repeated += sample.was_repeated;
+    round->repeated += sample.was_repeated || sample.unanswered_ns > long_queue_ns(growth);
     if (sample.latency_ns != 0) {
         round->quickest_ns = quicker_of(round->quickest_ns, sample.latency_ns);
     }
@@ -120,6 +145,18 @@ void dgraft_growth_measure(struct client_growth *growth, struct growth_sample sa
     /* In fewer answers, a single loss would be too large a part. */
     if (sample.serial >= round->last && round->answers >= REPEATED_PARTS) {
         end_round(growth, sample.latency_ns);
+    }
+}
+
+/* The path may have become longer for good. If this is an overload instead, the first small step halves the window. */
+static void doubt_shortest(struct client_growth *growth)
+{
+    const bool is_stuck = growth->period.was_full && growth->room == 0;
+    growth->stuck_periods = is_stuck ? growth->stuck_periods + 1 : 0;
+    if (growth->stuck_periods >= STUCK_PERIODS) {
+        growth->shortest_ns = dgraft_max(growth->shortest_ns, growth->period.quickest_ns / UNQUEUED_TIMES);
+        growth->shrunk_at = growth->serial;
+        growth->stuck_periods = 0;
     }
 }
 
@@ -147,6 +184,7 @@ bool dgraft_growth_age(struct client_growth *growth, dgraft_time_ns now_ns)
         growth->shrunk_at = 0;
     }
 
+    doubt_shortest(growth);
     *period = (struct growth_period){.end_ns = now_ns + PERIOD_NS, .peak = growth->under_way};
     return true;
 }
