@@ -19,4 +19,5 @@ build_program "$2" caller_service caller_service
 build_program "$2" caller_client caller_client
 build_program "$1" caller_service old_service
 build_program "$1" caller_client old_client
+ln -s "$2/bin/raftctl" "$work"
 "$callers/scenes.py" "$work" --old "$work/old_service" --old-client "$work/old_client" Versions

@@ -12,6 +12,7 @@
  *     fork LINE                  the same in a child, which then closes the caller
  *     timed MS KIND TEXT         END CAUSE of a call of that dgraft_caller_kind, with a timeout of its own
  *     load WORKER THREADS COUNT  starts threads, each of which adds COUNT times; 0: until `join`
+ *     flood WORKER COUNT         keeps so many asynchronous commands in flight, each for one worker, until `join`
  *     done                       how many of these commands are done
  *     join                       that number, and the longest wait in microseconds, when the threads have ended
  *     crowd COUNT                opens other callers, submits a command with each, and never closes them
@@ -119,7 +120,8 @@ static struct worker {
     pthread_t thread;
     unsigned number;
     uint64_t added;
-    uint64_t count; /* 0: until `joining` */
+    uint64_t count;    /* 0: until `joining` */
+    uint64_t begun_ns; /* of an asynchronous command */
     uint64_t longest_ns;
 } workers[WORKERS_MAX];
 
@@ -155,13 +157,61 @@ static unsigned start_workers(const char *text)
     return threads;
 }
 
+static atomic_uint flooding; /* workers */
+static bool is_flood;
+
+static void continue_flood(void *argument, enum dgraft_replica_end end, const struct dgraft_replica_result *result)
+{
+    struct worker *worker = argument;
+    CHECK(end != DGRAFT_REPLICA_GIVEN_UP, "worker %u: %s", worker->number, result->why);
+    if (end == DGRAFT_REPLICA_DONE && result != NULL) {
+        const uint64_t waited_ns = clock_ns() - worker->begun_ns;
+        worker->longest_ns = waited_ns > worker->longest_ns ? waited_ns : worker->longest_ns;
+        done++;
+    }
+    if (end == DGRAFT_REPLICA_DONE && joining) {
+        flooding--;
+        return;
+    }
+    if (end == DGRAFT_REPLICA_DONE) {
+        worker->added++;
+        worker->begun_ns = clock_ns();
+    }
+
+    char command[TEXT_BYTES_MAX];
+    const int length = snprintf(command, sizeof command, "add %u %" PRIu64, worker->number, worker->added);
+    const bool is_retry = end == DGRAFT_REPLICA_UNKNOWN;
+    const struct dgraft_replica_call call = {
+        .done = continue_flood, .argument = worker, .retry = is_retry ? result : NULL};
+    CHECK(dgraft_caller_call_async(caller, is_retry ? DGRAFT_CALLER_RETRY : DGRAFT_CALLER_SUBMIT, command,
+                                   (size_t)length + 1, &call) == DGRAFT_REPLICA_STARTED,
+          "%s does not start", command);
+}
+
+static unsigned start_flood(const char *text)
+{
+    const unsigned first = (unsigned)take_number(&text);
+    const unsigned count = (unsigned)take_number(&text);
+    CHECK(count <= WORKERS_MAX, "too many commands");
+    joining = false;
+    flooding = count;
+    for (unsigned i = 0; i < count; i++) {
+        workers[i] = (struct worker){.number = first + i, .added = workers[i].added};
+        continue_flood(&workers[i], DGRAFT_REPLICA_DONE, NULL);
+    }
+    return count;
+}
+
 /* Returns the longest wait. */
 static uint64_t join_workers(unsigned threads)
 {
     uint64_t longest_ns = 0;
     joining = true;
+    AWAIT(flooding == 0);
     for (unsigned i = 0; i < threads; i++) {
-        (void)pthread_join(workers[i].thread, NULL);
+        if (!is_flood) {
+            (void)pthread_join(workers[i].thread, NULL);
+        }
         longest_ns = workers[i].longest_ns > longest_ns ? workers[i].longest_ns : longest_ns;
     }
     return longest_ns;
@@ -226,7 +276,11 @@ static unsigned gather_many(void)
 static bool obey_line(const char *line, unsigned *threads)
 {
     if (begins_with(line, "load ")) {
+        is_flood = false;
         *threads = start_workers(line + strlen("load "));
+    } else if (begins_with(line, "flood ")) {
+        is_flood = true;
+        *threads = start_flood(line + strlen("flood "));
     } else if (begins_with(line, "crowd ")) {
         run_crowd(number_after(line, "crowd "));
     } else if (begins_with(line, "many ")) {

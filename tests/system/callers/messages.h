@@ -14,7 +14,7 @@
 #include <stdbool.h>
 #include <string.h>
 
-enum { WORKERS_MAX = 512, TEXT_BYTES_MAX = 64 };
+enum { WORKERS_MAX = 8192, TEXT_BYTES_MAX = 64 };
 
 /* The result of each command. */
 struct tally {

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """scenes.py FOLDER [--long] [--old SERVICE] [--old-client CLIENT] [CLASS...]: tests caller.h with real processes.
 
-FOLDER has the programs of this folder. --long runs 100,000 commands under 20 kills, and a crowd of 10,000. --old and
+FOLDER has the programs of this folder. --long runs many more commands under 20 kills, and a crowd of 10,000. --old and
 --old-client name a caller_service and a caller_client that were built against the last release, for Versions.
 """
 import argparse
@@ -62,8 +62,11 @@ class Scene(unittest.TestCase):
 
 
 class Kills(Scene):
-    def run_kills(self, commands, kills, **options):
-        """Eight processes with two threads each submit. Most kills hit the leader, and all of them fall in the load."""
+    def run_kills(self, commands, kills, in_flight=0, **options):
+        """Eight processes submit, with two threads or so many asynchronous calls each.
+
+        Most kills hit the leader, and all of them fall in the load.
+        """
         service = self.started(**options)
         callers = [service.caller(timeout=300 if i % 2 else 10000) for i in range(8)]
 
@@ -71,7 +74,7 @@ class Kills(Scene):
             return sum(int(caller.ask("done")) for caller in callers)
 
         for i, caller in enumerate(callers):
-            caller.ask("load", 2 * i, 2, 0)
+            caller.ask(*(("flood", in_flight * i, in_flight) if in_flight else ("load", 2 * i, 2, 0)))
         for kill in range(kills + 1):
             goal = done() + commands // (kills + 1) + 1
             until("more commands", lambda: done() >= goal)
@@ -85,6 +88,9 @@ class Kills(Scene):
 
     def test_each_command_is_applied_once(self):
         self.run_kills(*((100000, 20) if given.long else (4000, 4)))
+
+    def test_each_command_is_applied_once_with_1024_in_flight(self):
+        self.run_kills(*((2000000, 20) if given.long else (60000, 2)), in_flight=1024)
 
     def test_each_command_is_applied_once_to_a_state_on_disk(self):
         self.run_kills(*((10000, 10) if given.long else (1000, 3)), commit=True)
@@ -265,6 +271,26 @@ class Versions(Scene):
         work_under_each_leader()
         done = sum(numbers(caller, "join")[0] for caller in callers)
         self.assertEqual(service.tallies(), {(done, 0)})
+
+    def test_busy_callers_of_both_versions_work_with_leaders_of_both(self):
+        service = self.service(key="key.cluster")
+        run(PROGRAMS / "raftctl", "key", "new", "key.cluster", cwd=service.directory)
+        run(PROGRAMS / "raftctl", "key", "callers", "key.cluster", "key.callers", cwd=service.directory)
+        service.start(1, given.old)
+        service.start(2)
+        service.start(3)
+        callers = [service.caller(client, key=key) for client in (given.old_client, None)
+                   for key in ("key.cluster", "key.callers")]
+        for i, caller in enumerate(callers):
+            caller.ask("flood", 1024 * i, 1024)
+        for leader in 1, 2, 1:
+            service.transfer(leader)
+            for caller in callers:
+                goal = int(caller.ask("done")) + 3000
+                until("more commands", lambda: int(caller.ask("done")) >= goal)
+        done = sum(numbers(caller, "join")[0] for caller in callers)
+        self.assertEqual(service.tallies(), {(done, 0)})
+        self.assertLess(int(service.members[1].ask("refused")), 20)  # OPEN_EXTRA under the callers' key
 
     def test_a_retry_learns_the_outcome_from_the_other_version(self):
         service = self.service()

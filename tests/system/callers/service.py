@@ -81,15 +81,18 @@ class Service(Room):
         """Returns the different pairs of total and faults among the members that run."""
         return {numbers(member, "tally") for member in self.members.values() if member.poll() is None}
 
-    def time_failover(self, caller, worker=0):
-        """Kills and restarts the leader while one thread submits. Returns the longest call in ms."""
+    def time_failover(self, caller, worker=0, in_flight=0):
+        """Kills and restarts the leader while one thread submits, or so many calls are in flight.
+
+        Returns the longest call in ms.
+        """
         def await_commands():
-            goal = int(caller.ask("done")) + 5
+            goal = int(caller.ask("done")) + 5 * max(in_flight, 1)
             until("more commands", lambda: int(caller.ask("done")) >= goal)
 
         leader = self.leader()
         self.tallies()
-        caller.ask("load", worker, 1, 0)
+        caller.ask(*(("flood", worker, in_flight) if in_flight else ("load", worker, 1, 0)))
         await_commands()
         self.members[leader].crash()
         await_commands()
