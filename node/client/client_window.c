@@ -11,7 +11,7 @@
 
 /* A window of larger requests or answers would fill queues in one round trip, and those that need fragments have flow
  * control of their own. */
-#define SMALL_BYTES 1024u
+#define SMALL_BYTES (1024u + 64u) /* with heads */
 
 void dgraft_client_widen(struct client_engine *client)
 {

@@ -28,8 +28,12 @@
  *
  * Threads: any number of threads may share a client, and their requests travel together. The client has threads of its
  * own only while it looks up names. A thread that is cancelled (pthread_cancel) during a call completes it. Signal
- * handlers must not call these functions. Calls beyond the limit wait in order. Once they time out, those that have
- * waited for long end as NOT_DONE, so that an overloaded client keeps working.
+ * handlers must not call these functions.
+ *
+ * A client keeps up to 64 calls in flight, of which 32 may be changes. It cannot widen that with further sessions, as a
+ * caller does: only a later change of the same session ends the doubt about one that is UNKNOWN. Other calls wait in
+ * order. Once they time out, those that have waited for long end as NOT_DONE, so that an overloaded client keeps
+ * working.
  *
  * Processes: a client belongs to the process that opened it. In a child made by fork, calls end as NOT_DONE, and
  * dgraft_kv_stop and dgraft_kv_close do nothing: open another client there. The parent is not affected. */

@@ -20,8 +20,9 @@
  * of one, share a start only if they draw the same 128 bits at random: after 2^40 starts the probability of that is
  * 2^-49.
  *
- * AES-256-GCM takes a third of the time if the processor has instructions for it. A node uses it for its peers
- * if its own processor has them, and all receivers have shown by their count that they can open it.
+ * AES-256-GCM takes a third of the time if the processor has instructions for it. A sender uses it if its own
+ * processor has them, and all receivers have shown by their count that they can open it. Between a client and a node,
+ * it is used only from 512 bytes on.
  *
  * Peers' datagrams, clients' requests and the answers to them each have a key, derived from the cluster's key
  * (BLAKE2b). The peers' key also depends on the cluster's number. From the clients' key, the keys for

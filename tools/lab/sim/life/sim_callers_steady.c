@@ -5,7 +5,7 @@
  * more. */
 #include "sim_callers_queue.h"
 
-#define CALL_BYTES      1032u /* too many for extra sessions, so that the capacity is known */
+#define CALL_BYTES      1100u /* too many for extra sessions, so that the capacity is known */
 #define IN_FLIGHT       32u   /* commands of one caller */
 #define RECOVERY_S      4u
 #define COMMANDS_NEEDED 2500u
