@@ -1,11 +1,14 @@
 /* What becomes of a call whose member loses its state while it applies the command. */
 #include <criterion/criterion.h>
 #include <dgraft/test_cluster.h>
+#include <replica_call.h>
 #include <stdlib.h>
 #include <string.h>
 
 static unsigned *counts[DGRAFT_TEST_MEMBERS_MAX + 1];
 static const unsigned *doomed; /* this state is lost with the next command */
+static struct dgraft_replica *replica;
+static size_t awaited_at_rebuild; /* replies */
 
 static size_t apply(void *state, const void *command, size_t size, void *result)
 {
@@ -30,6 +33,7 @@ static bool load(void *state, const void *bytes, size_t size)
 {
     (void)size;
     memcpy(state, bytes, sizeof(unsigned));
+    awaited_at_rebuild = replica != NULL ? replica->pool->replies.count : 0;
     return true;
 }
 
@@ -52,7 +56,7 @@ Test(lost_state, leaves_a_retry_its_reply)
     }
 
     const unsigned leader = dgraft_test_leader(test);
-    struct dgraft_replica *replica = dgraft_test_replica(test, leader);
+    replica = dgraft_test_replica(test, leader);
     cr_assert_eq(dgraft_replica_submit(replica, "+", 1, &result, 0), DGRAFT_REPLICA_DONE);
     free(result.reply);
     dgraft_test_pause(test, leader % 3 + 1, 100);
@@ -62,6 +66,7 @@ Test(lost_state, leaves_a_retry_its_reply)
     doomed = counts[leader];
     cr_assert_eq(dgraft_replica_retry(replica, "+", 1, &result, 20000), DGRAFT_REPLICA_DONE, "%s", result.why);
     cr_assert_null(doomed);
+    cr_assert_eq(awaited_at_rebuild, 1, "the reply is lost if the retry is not in the stream at the replay");
     cr_assert(!result.reply_lost && result.reply_size == sizeof(unsigned));
     cr_assert_eq(*(const unsigned *)result.reply, 27);
     free(result.reply);
