@@ -219,6 +219,16 @@ dgraft_time_ns dgraft_client_extras_wake(struct client_engine *client, dgraft_ti
     return extras->due_ns;
 }
 
+void dgraft_client_extras_close(struct client_engine *client, dgraft_time_ns now_ns)
+{
+    for (unsigned i = 0; i < CLIENT_EXTRA_SESSIONS_MAX; i++) {
+        struct extra_session *session = &client->extras.items[i];
+        if (session->state == EXTRA_CLOSING || (session->state == EXTRA_OPEN && session->pending == 0)) {
+            send_close(client, session->id, first_sequence(session), now_ns);
+        }
+    }
+}
+
 bool dgraft_client_extras_remain(const struct client_engine *client)
 {
     const struct client_extras *extras = &client->extras;

@@ -59,6 +59,9 @@ void dgraft_client_extras_take_answer(struct client_engine *client, const struct
 /* Closes the sessions that are spent or not wanted. Returns when to call it again; UINT64_MAX: there is no need. */
 dgraft_time_ns dgraft_client_extras_wake(struct client_engine *client, dgraft_time_ns now_ns);
 
+/* For a client that closes: sends a last CLOSE for each session whose end is not confirmed. */
+void dgraft_client_extras_close(struct client_engine *client, dgraft_time_ns now_ns);
+
 /* Returns whether a session is open, or not known to be closed. */
 bool dgraft_client_extras_remain(const struct client_engine *client);
 

@@ -172,8 +172,7 @@ void dgraft_client_close(struct client_engine *client)
         return;
     }
     if (dgraft_client_extras_remain(client)) {
-        dgraft_client_extras_want(client, 0);
-        (void)dgraft_client_extras_wake(client, client_now(client));
+        dgraft_client_extras_close(client, client_now(client));
         dgraft_client_flush(client);
     }
     dgraft_client_session_close(client);

@@ -85,6 +85,7 @@ void dgraft_client_window_enter(struct client_engine *client, struct client_requ
 {
     if (is_counted(client, request)) {
         request->serial = dgraft_growth_begin(client_growth_of(client, request), request->is_extra);
+        request->extra_number = dgraft_growth_newest_extra(client_growth_of(client, request));
     }
 }
 
@@ -116,7 +117,7 @@ static void measure_request(struct client_engine *client, const struct client_re
                                                          .unanswered_ns = dgraft_client_timed_out(request) ? age_ns : 0,
                                                          .was_repeated = was_repeated});
     if (request->outcome.answer_bytes > SMALL_BYTES) {
-        dgraft_growth_restart(growth);
+        dgraft_growth_drain(growth);
     }
 }
 

@@ -14,10 +14,14 @@
 #define SHORT_QUEUE_NS (5 * NS_PER_MS)
 #define LONG_QUEUE_NS  (20 * NS_PER_MS)
 
-/* So many queued requests keep a leader busy. More would only take the room that it has for other clients. */
-#define QUEUED_MAX 256u
+/* So many queued requests keep a leader busy. More would only take the room that it has for other clients, and make
+ * them wait long if the requests suddenly become expensive. A window shrinks above the second number. */
+#define QUEUED_MAX    256u
+#define QUEUED_EXCESS 768u
 
 #define STUCK_PERIODS 10u /* after so many in a full basic window, its latency is no longer taken for a queue */
+
+#define DRAINING_TURNS 16u /* a leader can send so many of the largest answers at once */
 
 #define REPEATED_PARTS 16u /* a larger part of a round's requests shows an overflow */
 
@@ -57,7 +61,19 @@ void dgraft_growth_end(struct client_growth *growth, bool is_extra)
 {
     if (is_extra) {
         growth->under_way--;
+        growth->ended++;
+        growth->is_draining = growth->is_draining && growth->under_way > DRAINING_TURNS;
     }
+}
+
+uint64_t dgraft_growth_newest_extra(const struct client_growth *growth)
+{
+    return growth->ended + growth->under_way;
+}
+
+bool dgraft_growth_has_turn(const struct client_growth *growth, uint64_t number)
+{
+    return !growth->is_draining || number <= growth->ended + DRAINING_TURNS;
 }
 
 static unsigned grown_room(const struct client_growth *growth)
@@ -90,11 +106,20 @@ static bool shows_overload(const struct client_growth *growth)
     return round->repeated > round->answers / REPEATED_PARTS || round->quickest_ns > long_queue_ns(growth);
 }
 
+static dgraft_time_ns queued_ns(const struct client_growth *growth, dgraft_time_ns latency_ns)
+{
+    return dgraft_sub_or_zero(latency_ns, UNQUEUED_TIMES * growth->shortest_ns);
+}
+
+/* By Little's law. */
+static uint64_t count_queued(const struct client_growth *growth, dgraft_time_ns latency_ns)
+{
+    return (growth->basic + growth->room) * queued_ns(growth, latency_ns) / latency_ns;
+}
+
 static bool shows_spare_capacity(const struct client_growth *growth, dgraft_time_ns latency_ns)
 {
-    const dgraft_time_ns queued_ns = dgraft_sub_or_zero(latency_ns, UNQUEUED_TIMES * growth->shortest_ns);
-    const uint64_t queued = (growth->basic + growth->room) * queued_ns / latency_ns; /* by Little's law */
-    return queued_ns < SHORT_QUEUE_NS && queued < QUEUED_MAX;
+    return queued_ns(growth, latency_ns) < SHORT_QUEUE_NS && count_queued(growth, latency_ns) < QUEUED_MAX;
 }
 
 /* `latency_ns` is that of the round's last request. */
@@ -104,6 +129,8 @@ static void end_round(struct client_growth *growth, dgraft_time_ns latency_ns)
         if (growth->room > 0) {
             shrink_to(growth, (unsigned)dgraft_sub_or_zero((growth->basic + growth->room) / 2, growth->basic));
         }
+    } else if (growth->round.quickest_ns != 0 && count_queued(growth, growth->round.quickest_ns) > QUEUED_EXCESS) {
+        shrink_to(growth, growth->room - (growth->basic + growth->room) / 8);
     } else if (growth->round.is_full && latency_ns != 0 && shows_spare_capacity(growth, latency_ns)) {
         growth->room = grown_room(growth);
         growth->next_room = grown_room(growth);
@@ -195,4 +222,11 @@ void dgraft_growth_restart(struct client_growth *growth)
     growth->shrunk_at = 0;
     growth->shortest_ns = growth->period.quickest_ns = 0;
     growth->round.last = 0;
+    growth->is_draining = false;
+}
+
+void dgraft_growth_drain(struct client_growth *growth)
+{
+    dgraft_growth_restart(growth);
+    growth->is_draining = growth->under_way > DRAINING_TURNS;
 }

@@ -4,7 +4,8 @@
  * request of that time. That answer has waited behind all the others, so it shows what the window costs:
  *
  *   - A full window grows if the answer has met hardly any queue. It doubles, or grows by an eighth once it has shrunk.
- *   - Any window halves if every answer of the round has met a long queue, or if many requests had to be repeated.
+ *   - It shrinks by an eighth if every answer has waited behind far more requests than keep a leader busy.
+ *   - It halves if every answer of the round has met a long queue, or if many requests had to be repeated.
  *
  * So a window grows only while requests wait for room, at most once in a round trip, and never before its last growth
  * has been paid for. A window that is not used shrinks within two seconds. */
@@ -47,10 +48,12 @@ struct client_growth {
     unsigned room;              /* for extra requests */
     unsigned next_room;         /* what that will probably be after this round; never less */
     unsigned under_way;         /* extra requests */
+    uint64_t ended;             /* extra requests, ever */
     uint64_t serial;            /* of the newest request, extra or not */
     uint64_t shrunk_at;         /* requests up to this serial have begun in a larger window; 0: it has not shrunk */
     dgraft_time_ns shortest_ns; /* the latency without a queue; 0: unknown */
     unsigned stuck_periods;     /* in a row, with a full basic window */
+    bool is_draining;
     struct growth_round round;
     struct growth_period period;
 };
@@ -76,5 +79,11 @@ bool dgraft_growth_age(struct client_growth *growth, dgraft_time_ns now_ns);
 
 /* Returns to the basic window, and forgets the path. */
 void dgraft_growth_restart(struct client_growth *growth);
+
+/* The same after a large answer. The window then *drains*: only the few oldest extra requests have their turn to be
+ * repeated. The second function returns the number by which the third knows the request that has just begun. */
+void dgraft_growth_drain(struct client_growth *growth);
+uint64_t dgraft_growth_newest_extra(const struct client_growth *growth);
+bool dgraft_growth_has_turn(const struct client_growth *growth, uint64_t number);
 
 #endif

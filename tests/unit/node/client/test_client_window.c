@@ -5,7 +5,7 @@
 #include <criterion/criterion.h>
 #include <dgraft/session_entry.h>
 
-enum { TIMEOUT_MS = 2000, TRIP_MS = 20, BASIC = 33, SESSIONS = 4096, COMMANDS = 200000, REMEMBERED = 64 };
+enum { TIMEOUT_MS = 2000, TRIP_MS = 20, BASIC = 33, SESSIONS = 4096, COMMANDS = 500000, REMEMBERED = 64 };
 
 /* What the cluster knows of a session. Its id is its place. */
 static struct session {
@@ -28,6 +28,8 @@ static struct {
     uint32_t lost_command;     /* no answer to this one arrives; 0: none */
     unsigned forgotten;        /* commands that have come too late for their session */
     size_t reply_bytes;        /* of a query */
+    unsigned replies_at_once;  /* large ones, each of which takes a millisecond */
+    unsigned lost_closes;      /* so many more */
 } leader;
 
 static struct command {
@@ -89,6 +91,17 @@ static bool open_extra(const struct dgraft_client_request *request, struct dgraf
     return true;
 }
 
+/* Like a real leader, it sends few large answers at a time, and the others only if they are asked for again. */
+static bool has_room_for_reply(void)
+{
+    static dgraft_time_ns free_at_ns;
+    if (leader.reply_bytes == 0 || free_at_ns > world.now_ns + leader.replies_at_once * MS) {
+        return leader.reply_bytes == 0;
+    }
+    free_at_ns = (free_at_ns > world.now_ns ? free_at_ns : world.now_ns) + MS;
+    return true;
+}
+
 static bool carry_out(const struct dgraft_client_request *request, struct dgraft_client_answer *answer)
 {
     static const uint8_t reply[1200];
@@ -99,12 +112,16 @@ static bool carry_out(const struct dgraft_client_request *request, struct dgraft
     if (request->kind == CALLER_QUERY) {
         answer->payload = reply;
         answer->payload_bytes = (uint32_t)leader.reply_bytes;
+        arrives = arrives && has_room_for_reply();
     } else if (request->kind == CALLER_OPEN) {
         open_session(request, answer);
     } else if (request->kind == CALLER_OPEN_EXTRA) {
         arrives = open_extra(request, answer) && arrives;
     } else if (!session->is_open || session->token != dgraft_session_token(request->sequence)) {
         answer->result = DGRAFT_CLIENT_NO_SESSION;
+    } else if (request->kind == CALLER_CLOSE && leader.lost_closes > 0) {
+        leader.lost_closes--;
+        arrives = false;
     } else if (request->kind == CALLER_CLOSE) {
         end_session(session);
     } else {
@@ -120,6 +137,7 @@ static void open_caller(void)
     world.carry_out = carry_out;
     world.socket_datagrams = 8192;
     leader.spare_below = 512;
+    leader.replies_at_once = 1000;
     caller = open_simulated_caller(TIMEOUT_MS);
     world.round_trip_ns = TRIP_MS * MS;
     cr_assert_eq(dgraft_caller_query(caller, "q", 1, NULL), DGRAFT_REPLICA_DONE);
@@ -224,6 +242,16 @@ Test(window, stays_basic_for_large_commands_and_large_replies)
     cr_assert_leq(keep_busy_with(DGRAFT_CALLER_QUERY, 4, 500, 5), 2 * BASIC);
 }
 
+Test(window, drains_when_small_replies_turn_into_large_ones)
+{
+    (void)keep_busy_with(DGRAFT_CALLER_QUERY, 4, 800, 15);
+    leader.reply_bytes = 1100;
+    leader.replies_at_once = 32;
+    (void)keep_busy_with(DGRAFT_CALLER_QUERY, 4, 800, 1);
+    finish_and_check_outcomes();
+    cr_assert_eq(ends[DGRAFT_REPLICA_DONE], started);
+}
+
 Test(window, takes_no_extra_session_for_what_the_first_one_holds)
 {
     (void)keep_busy(BASIC - 1, 20);
@@ -250,6 +278,20 @@ Test(window, leaves_no_session_when_the_caller_closes)
 {
     (void)keep_busy(1000, 20);
     finish_and_check_outcomes();
+    dgraft_caller_close(caller);
+    caller = NULL;
+    sleep_for(SECOND);
+    cr_assert_eq(leader.open, 0);
+}
+
+Test(window, repeats_lost_closings_when_the_caller_closes)
+{
+    (void)keep_busy(1000, 20);
+    finish_and_check_outcomes();
+    leader.lost_closes = 5;
+    sleep_for(300 * MS);
+    cr_assert_eq(leader.lost_closes, 0);
+
     dgraft_caller_close(caller);
     caller = NULL;
     sleep_for(SECOND);
@@ -398,6 +440,17 @@ Test(window, shrinks_when_the_path_narrows)
     cr_assert_leq(world.link_free_at_ns, world.now_ns + 100 * MS);
     cr_assert_leq(leader.open, 5);
     finish_and_check_outcomes();
+}
+
+/* The queue is short in time, but it would be a long one if the commands became expensive. */
+Test(window, keeps_no_thousands_of_commands_in_a_queue)
+{
+    (void)keep_busy(4000, 20);
+    world.round_trip_ns = 2 * MS;
+    (void)keep_busy(4000, 5);
+    world.round_trip_ns = 15 * MS;
+    (void)keep_busy(4000, 20);
+    cr_assert_leq(leader.open, 25);
 }
 
 Test(window, does_what_it_can_in_an_overload)
