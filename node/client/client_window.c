@@ -85,7 +85,6 @@ void dgraft_client_window_enter(struct client_engine *client, struct client_requ
 {
     if (is_counted(client, request)) {
         request->serial = dgraft_growth_begin(client_growth_of(client, request), request->is_extra);
-        request->extra_number = dgraft_growth_newest_extra(client_growth_of(client, request));
     }
 }
 
@@ -93,6 +92,7 @@ void dgraft_client_window_leave(struct client_engine *client, struct client_requ
 {
     if (request->serial != 0) {
         dgraft_growth_end(client_growth_of(client, request), request->is_extra);
+        dgraft_growth_end_turn(client_growth_of(client, request), &request->has_turn);
         request->serial = 0;
     }
 }

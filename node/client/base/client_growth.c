@@ -32,6 +32,9 @@ static dgraft_time_ns quicker_of(dgraft_time_ns known_ns, dgraft_time_ns latency
 
 bool dgraft_growth_admits(struct client_growth *growth)
 {
+    if (growth->is_draining) {
+        return false;
+    }
     if (growth->under_way < growth->room) {
         return true;
     }
@@ -61,19 +64,25 @@ void dgraft_growth_end(struct client_growth *growth, bool is_extra)
 {
     if (is_extra) {
         growth->under_way--;
-        growth->ended++;
         growth->is_draining = growth->is_draining && growth->under_way > DRAINING_TURNS;
     }
 }
 
-uint64_t dgraft_growth_newest_extra(const struct client_growth *growth)
+bool dgraft_growth_take_turn(struct client_growth *growth, bool *has_turn)
 {
-    return growth->ended + growth->under_way;
+    if (growth->is_draining && !*has_turn && growth->turns < DRAINING_TURNS) {
+        growth->turns++;
+        *has_turn = true;
+    }
+    return !growth->is_draining || *has_turn;
 }
 
-bool dgraft_growth_has_turn(const struct client_growth *growth, uint64_t number)
+void dgraft_growth_end_turn(struct client_growth *growth, bool *has_turn)
 {
-    return !growth->is_draining || number <= growth->ended + DRAINING_TURNS;
+    if (*has_turn) {
+        growth->turns--;
+        *has_turn = false;
+    }
 }
 
 static unsigned grown_room(const struct client_growth *growth)

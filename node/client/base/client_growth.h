@@ -48,12 +48,12 @@ struct client_growth {
     unsigned room;              /* for extra requests */
     unsigned next_room;         /* what that will probably be after this round; never less */
     unsigned under_way;         /* extra requests */
-    uint64_t ended;             /* extra requests, ever */
     uint64_t serial;            /* of the newest request, extra or not */
     uint64_t shrunk_at;         /* requests up to this serial have begun in a larger window; 0: it has not shrunk */
     dgraft_time_ns shortest_ns; /* the latency without a queue; 0: unknown */
     unsigned stuck_periods;     /* in a row, with a full basic window */
     bool is_draining;
+    unsigned turns; /* that requests have */
     struct growth_round round;
     struct growth_period period;
 };
@@ -80,10 +80,11 @@ bool dgraft_growth_age(struct client_growth *growth, dgraft_time_ns now_ns);
 /* Returns to the basic window, and forgets the path. */
 void dgraft_growth_restart(struct client_growth *growth);
 
-/* The same after a large answer. The window then *drains*: only the few oldest extra requests have their turn to be
- * repeated. The second function returns the number by which the third knows the request that has just begun. */
+/* The same after a large answer. The window then *drains*: only a few extra requests at a time may be repeated. */
 void dgraft_growth_drain(struct client_growth *growth);
-uint64_t dgraft_growth_newest_extra(const struct client_growth *growth);
-bool dgraft_growth_has_turn(const struct client_growth *growth, uint64_t number);
+
+/* `has_turn` belongs to an extra request. The first returns whether that may be repeated; call the second at its end. */
+bool dgraft_growth_take_turn(struct client_growth *growth, bool *has_turn);
+void dgraft_growth_end_turn(struct client_growth *growth, bool *has_turn);
 
 #endif

@@ -23,13 +23,14 @@ static struct {
     unsigned spare_below;    /* so many sessions */
     bool is_old;             /* it knows no extra sessions */
     bool loses_answers;
-    unsigned lost_one_in;      /* of all answers; 0: none */
-    unsigned lost_extra_opens; /* the answers to so many more */
-    uint32_t lost_command;     /* no answer to this one arrives; 0: none */
-    unsigned forgotten;        /* commands that have come too late for their session */
-    size_t reply_bytes;        /* of a query */
-    unsigned replies_at_once;  /* large ones, each of which takes a millisecond */
-    unsigned lost_closes;      /* so many more */
+    unsigned lost_one_in;         /* of all answers; 0: none */
+    unsigned lost_extra_opens;    /* the answers to so many more */
+    uint32_t lost_command;        /* no answer to this one arrives; 0: none */
+    unsigned forgotten;           /* commands that have come too late for their session */
+    size_t reply_bytes;           /* of a query */
+    unsigned replies_at_once;     /* large ones, each of which takes a millisecond */
+    unsigned lost_closes;         /* so many more */
+    uint32_t large_replies_below; /* only calls with lower numbers get them */
 } leader;
 
 static struct command {
@@ -57,11 +58,17 @@ static void end_session(struct session *session)
     session->is_open = false;
 }
 
-/* Returns the command's number. */
-static uint32_t apply(const struct dgraft_client_request *request, struct session *session)
+static uint32_t number_of(const struct dgraft_client_request *request)
 {
     uint32_t number;
     memcpy(&number, request->payload + CALLER_HEAD_BYTES, sizeof number);
+    return number;
+}
+
+/* Returns the command's number. */
+static uint32_t apply(const struct dgraft_client_request *request, struct session *session)
+{
+    const uint32_t number = number_of(request);
     uint64_t *applied = &session->applied[request->sequence % REMEMBERED];
     if (request->sequence + REMEMBERED <= session->newest) {
         leader.forgotten++;
@@ -95,8 +102,8 @@ static bool open_extra(const struct dgraft_client_request *request, struct dgraf
 static bool has_room_for_reply(void)
 {
     static dgraft_time_ns free_at_ns;
-    if (leader.reply_bytes == 0 || free_at_ns > world.now_ns + leader.replies_at_once * MS) {
-        return leader.reply_bytes == 0;
+    if (free_at_ns > world.now_ns + leader.replies_at_once * MS) {
+        return false;
     }
     free_at_ns = (free_at_ns > world.now_ns ? free_at_ns : world.now_ns) + MS;
     return true;
@@ -110,9 +117,10 @@ static bool carry_out(const struct dgraft_client_request *request, struct dgraft
     bool arrives = !leader.loses_answers && (leader.lost_one_in == 0 || ++count % leader.lost_one_in != 0);
 
     if (request->kind == CALLER_QUERY) {
+        const bool is_large = leader.reply_bytes > 0 && number_of(request) < leader.large_replies_below;
         answer->payload = reply;
-        answer->payload_bytes = (uint32_t)leader.reply_bytes;
-        arrives = arrives && has_room_for_reply();
+        answer->payload_bytes = is_large ? (uint32_t)leader.reply_bytes : 0;
+        arrives = arrives && (!is_large || has_room_for_reply());
     } else if (request->kind == CALLER_OPEN) {
         open_session(request, answer);
     } else if (request->kind == CALLER_OPEN_EXTRA) {
@@ -138,6 +146,7 @@ static void open_caller(void)
     world.socket_datagrams = 8192;
     leader.spare_below = 512;
     leader.replies_at_once = 1000;
+    leader.large_replies_below = UINT32_MAX;
     caller = open_simulated_caller(TIMEOUT_MS);
     world.round_trip_ns = TRIP_MS * MS;
     cr_assert_eq(dgraft_caller_query(caller, "q", 1, NULL), DGRAFT_REPLICA_DONE);
@@ -248,6 +257,18 @@ Test(window, drains_when_small_replies_turn_into_large_ones)
     leader.reply_bytes = 1100;
     leader.replies_at_once = 32;
     (void)keep_busy_with(DGRAFT_CALLER_QUERY, 4, 800, 1);
+    finish_and_check_outcomes();
+    cr_assert_eq(ends[DGRAFT_REPLICA_DONE], started);
+}
+
+Test(window, drains_large_replies_that_small_ones_have_overtaken)
+{
+    (void)keep_busy_with(DGRAFT_CALLER_QUERY, 4, 1000, 15);
+    finish_and_check_outcomes();
+    leader.reply_bytes = 1100;
+    leader.replies_at_once = 32;
+    leader.large_replies_below = started + 450;
+    start_calls(DGRAFT_CALLER_QUERY, 1000, 4);
     finish_and_check_outcomes();
     cr_assert_eq(ends[DGRAFT_REPLICA_DONE], started);
 }
