@@ -83,6 +83,22 @@ void dgraft_client_linger(struct client_engine *client)
     (void)client;
 }
 
+void dgraft_client_widen(struct client_engine *client)
+{
+    (void)client;
+}
+
+bool dgraft_client_needs_rest(const struct client_engine *client)
+{
+    (void)client;
+    return false;
+}
+
+void dgraft_client_rest(struct client_engine *client)
+{
+    (void)client;
+}
+
 void dgraft_client_close(struct client_engine *client)
 {
     free(client);
@@ -90,7 +106,11 @@ void dgraft_client_close(struct client_engine *client)
 
 bool dgraft_client_begin(struct client_engine *client, struct client_request *ask)
 {
-    require(ask->server < (int)client->server_count && client->request_count < CLIENT_REQUESTS_MAX);
+    require(ask->server < (int)client->server_count);
+    if (client->request_count == CLIENT_REQUESTS_MAX) {
+        return false;
+    }
+
     *ask = (struct client_request){.kind = ask->kind,
                                    .payload = ask->payload,
                                    .payload_bytes = ask->payload_bytes,
