@@ -59,7 +59,10 @@ void dgraft_client_extras_open(struct client_engine *client, const struct client
                                dgraft_time_ns now_ns)
 {
     struct client_extras *extras = &client->extras;
-    if (now_ns < extras->refused_until_ns) {
+
+    /* Under the callers' key, a leader of 0.9.0 would count the request as one with a wrong key. */
+    const uint32_t flag = client->frontend->extras_flag;
+    if (now_ns < extras->refused_until_ns || (extras->leader_flags & flag) != flag) {
         return;
     }
 

@@ -108,7 +108,7 @@ void dgraft_callers_answer_done(struct caller_request *request, dgraft_index ind
         return;
     }
 
-    dgraft_put_u32(payload, flags);
+    dgraft_put_u32(payload, flags | CALLER_KNOWS_EXTRAS);
     dgraft_put_u32(payload + 4, size);
     memcpy(payload + CALLER_RESULT_HEAD_BYTES, result->bytes, size);
     if (reply->size > 0) {

@@ -290,7 +290,6 @@ class Versions(Scene):
                 until("more commands", lambda: int(caller.ask("done")) >= goal)
         done = sum(numbers(caller, "join")[0] for caller in callers)
         self.assertEqual(service.tallies(), {(done, 0)})
-        self.assertLess(int(service.members[1].ask("refused")), 20)  # OPEN_EXTRA under the callers' key
 
     def test_a_retry_learns_the_outcome_from_the_other_version(self):
         service = self.service()

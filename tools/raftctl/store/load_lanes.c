@@ -25,6 +25,7 @@ void load_lanes_init(struct lanes *lanes)
     client_list_init(&lanes->ended);
 }
 
+/* NOLINTNEXTLINE(readability-function-size): uthash's macro */
 bool load_lanes_begin(struct lanes *lanes, struct client_engine *client, struct lane *lane)
 {
     const uint8_t *key = lane->payload + KV_KEY_HEAD_BYTES;

@@ -21,9 +21,7 @@ static size_t command_bytes = 1;
 
 static bool carry_out(const struct dgraft_client_request *request, struct dgraft_client_answer *answer)
 {
-    if (request->kind == CALLER_OPEN_EXTRA) {
-        answer->result = DGRAFT_CLIENT_BUSY; /* test_client_window.c has a leader with sessions to spare */
-    }
+    (void)answer;
     openings += request->kind == CALLER_OPEN;
     return !loses_answers;
 }

@@ -133,6 +133,9 @@ static bool carry_out(const struct dgraft_client_request *request, struct dgraft
     } else if (request->kind == CALLER_CLOSE) {
         end_session(session);
     } else {
+        static const uint8_t head[CALLER_RESULT_HEAD_BYTES] = {CALLER_KNOWS_EXTRAS};
+        answer->payload = leader.is_old ? reply : head;
+        answer->payload_bytes = sizeof head;
         arrives = apply(request, session) != leader.lost_command && arrives;
     }
     return arrives;
@@ -336,7 +339,7 @@ Test(window, stays_basic_under_an_older_leader_until_another_is_elected)
 {
     leader.is_old = true;
     cr_assert_geq(keep_busy(500, 100), BASIC - 4);
-    cr_assert_leq(leader.extra_openings, 4);
+    cr_assert_eq(leader.extra_openings, 0);
 
     leader.is_old = false;
     elect(2);

@@ -95,7 +95,7 @@ Test(callers_sessions, a_reply_that_a_snapshot_skipped_is_marked_as_lost)
     const unsigned replaced = members[follower].replaced;
     cluster.cut = dgraft_node_set_of(follower);
     const dgraft_index index = expect_done(CALLER_SUBMIT, session, 2);
-    cr_assert_eq(answer_flags, 0);
+    cr_assert_eq(answer_flags, CALLER_KNOWS_EXTRAS);
     stored_save(leader);
     cluster.cut = 0;
     stored_await_count(follower, 2, 5000);
@@ -103,7 +103,7 @@ Test(callers_sessions, a_reply_that_a_snapshot_skipped_is_marked_as_lost)
 
     elect_follower(follower);
     cr_assert_eq(expect_done(CALLER_SUBMIT, session, 2), index);
-    cr_assert_eq(answer_flags, CALLER_REPLY_LOST);
+    cr_assert_eq(answer_flags, CALLER_KNOWS_EXTRAS | CALLER_REPLY_LOST);
 }
 
 Test(callers_sessions, one_with_a_command_under_way_is_not_evicted)

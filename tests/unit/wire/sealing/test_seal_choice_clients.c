@@ -90,7 +90,8 @@ static enum version answer(size_t size)
 static void inject_without_aes(enum dgraft_seal_way direction, const char *from_name, const char *to_name)
 {
     struct dgraft_sealer sealer;
-    struct dgraft_address from, to;
+    struct dgraft_address from;
+    struct dgraft_address to;
     uint8_t bytes[8 + DGRAFT_SEAL_BYTES] = {0};
     cr_assert_eq(dgraft_sealer_init(&sealer, &key, direction, 0), DGRAFT_OK);
     dgraft_memory_address(from_name, &from);
