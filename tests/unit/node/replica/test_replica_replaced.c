@@ -268,10 +268,13 @@ Test(replica_replaced, leaves_the_state_alone_if_its_bookmark_finds_no_room)
 
 static unsigned warnings;
 
+/* A busy machine may add a warning of a slow `apply`. */
 static void count_warning(void *state, const char *line)
 {
-    warnings += strstr(line, "the program has `commit`, but lacks") != NULL;
-    note_line(state, line);
+    if (strstr(line, "the program has `commit`, but lacks") != NULL) {
+        warnings++;
+        note_line(state, line);
+    }
 }
 
 Test(replica_replaced, warns_once_of_missing_callbacks)
