@@ -1,6 +1,7 @@
 include_directories(../wire/posix) # clocks, threads and files: the library and the tools have one copy of each
 add_subdirectory(common/cli)
 add_subdirectory(common/kv)
+add_subdirectory(common/archive)
 add_subdirectory(common/point)
 add_subdirectory(lab/bench)
 add_subdirectory(lab/explore)

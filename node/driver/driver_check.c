@@ -51,6 +51,7 @@ const char *dgraft_driver_check(const struct dgraft_driver *driver)
         dgraft_requests_check(&driver->requests, driver->applier.applied, driver->forwarder.proposals.in_use),
         dgraft_forwarder_check(&driver->forwarder, &core),
         dgraft_applier_check(&driver->applier, &core),
+        dgraft_feed_check(&driver->feed),
         dgraft_compactor_check(&driver->compactor, &core),
         dgraft_quarantine_check(&driver->quarantine),
         dgraft_snapshotter_check(&driver->snapshotter, &core),

@@ -1,15 +1,17 @@
 /* Decides whether the files from which a state was loaded hold every write that their cluster confirmed (restore.h).
  *
  * Only the directory of a cluster's only voter can prove that, because nothing is committed without that node. A backup
- * is meant to be of one moment, and holds every write that was confirmed before it. */
+ * is meant to be of one moment, and holds every write that was confirmed before it. An archive counts as a backup of its
+ * last moment: loading has refused it if anything before that is missing. */
 #include <dgraft/restore.h>
 #include <remedies.h>
 
+#include "archive_files.h"
 #include "file_names.h"
 #include "marker_files.h"
 #include "min_max.h"
 #include "only_voter.h"
-#include "restore_finish.h"
+#include "stored_parts.h"
 
 #include <dgraft/advice.h>
 #include <errno.h>
@@ -160,11 +162,16 @@ static bool has_every_write(struct dgraft_fs *fs, const char *path, const struct
     struct warnings warnings = {.text = ""};
     struct dgraft_inspect_summary now = {.running = false};
     char directory[PATH_MAX + 1];
+    if (summary->term == DGRAFT_ARCHIVE_TERM) {
+        return true;
+    }
+
     if (!is_file(fs, path)) {
         check_log(summary, applied->index, &warnings);
         check_voters(fs, path, applied->index, &now, &warnings);
     } else if (dgraft_name_resembles_snapshot(split_path(fs, path, directory)) &&
-               fs->ops->list(fs, directory, is_log_file, NULL) > 0) { /* it is no backup, but a node's snapshot */
+               fs->ops->list(fs, directory, is_log_file, NULL) > 0 &&
+               dgraft_archive_kind(fs, directory) == ARCHIVE_NONE) { /* it is no backup, but a node's snapshot */
         check_voters(fs, directory, applied->index, &now, &warnings);
         if (now.last.index > applied->index || now.damages != 0) {
             add_warning(&warnings,
@@ -205,6 +212,12 @@ bool dgraft_restore_is_complete_to(struct dgraft_fs *fs, const struct dgraft_sto
     }
     if (state->at_limit && state->committed) {
         return true;
+    }
+    if (state->summary.term == DGRAFT_ARCHIVE_TERM && source->last_time_ns != 0) {
+        char text[ENTRY_TEXT_BYTES];
+        (void)dgraft_why_set(why, DGRAFT_STATUS_DAMAGED, "%.160s ends with %s, and may lack writes before that time",
+                             source->path, dgraft_stored_entry_text(state->applied.index, state->log_time_ns, text));
+        return false;
     }
     if (state->at_limit) { /* the end of the log does not matter */
         check_voters(fs, source->path, state->summary.last.index, &now, &warnings);

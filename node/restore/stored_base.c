@@ -1,6 +1,7 @@
 /* Chooses and loads the snapshot that a stored state begins with: the directory's own, or a backup. */
 #include "marker_files.h"
 #include "snapshot_loader.h"
+#include "stored_archive.h"
 #include "stored_parts.h"
 #include "time_units.h"
 
@@ -102,6 +103,17 @@ static enum dgraft_status load_snapshot(struct stored *stored, struct start_snap
     return dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
                           "%.300s holds the state of another program, or of a newer one%s", base->path,
                           dgraft_remedy(", or the state machine has failed", ", or `load` has failed", ""));
+}
+
+uint64_t dgraft_stored_snapshot_time(struct dgraft_fs *fs, const char *path, const struct dgraft_snapshot *snapshot)
+{
+    struct stored stored = {.fs = fs};
+    struct start_snapshot base = {.snapshot = *snapshot, .file = fs->ops->open(fs, path, DGRAFT_FS_READ)};
+    struct dgraft_why unread;
+    (void)load_snapshot(&stored, &base, NULL, &unread);
+    dgraft_sessions_free(&stored.sessions);
+    dgraft_stored_close_base(&stored, &base);
+    return base.log_time_ns;
 }
 
 /* Returns false if the log contradicts the backup. Clusters that one script has set up have the same number, but their

@@ -35,6 +35,7 @@ struct stored {
     dgraft_index inherited;   /* the last index that a restore gave to the directory; 0: none */
     dgraft_index proven;      /* the backup shows that the entries up to this one are committed */
     bool again;               /* `needed` has just been set */
+    bool is_archive; /* the source is a folder of an archive, and stored_archive.c judges where the load has ended */
     bool newer;
     bool changed;      /* a command was applied after the snapshot */
     dgraft_index gone; /* the node removed this entry before it was read: only a snapshot holds it; 0: none */

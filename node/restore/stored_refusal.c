@@ -4,6 +4,7 @@
  * A state needs a base, which is a snapshot or a backup from before the point, and the log from that base to the point,
  * both of one cluster. A restore makes a new cluster, although it continues the indexes and times of the earlier one. */
 #include "file_names.h"
+#include "stored_archive.h"
 #include "stored_parts.h"
 
 #include <inttypes.h>
@@ -370,6 +371,11 @@ enum dgraft_status dgraft_stored_refuse_history(const struct stored *stored, str
 
 void dgraft_restore_advise_point(const struct dgraft_stored_state *state, struct dgraft_why *why)
 {
+    if (state->summary.term == DGRAFT_ARCHIVE_TERM) {
+        dgraft_stored_advise_limit(state->applied.index, why);
+        return;
+    }
+
     const char *remedy = "use the directory of a member whose log goes further";
     if (state->applied.index > dgraft_max(state->summary.last.index, state->summary.snapshot.index)) {
         remedy = "use that backup by itself, or with the directory of a member whose log goes further";

@@ -9,6 +9,7 @@
 #include "last_load.h"
 #include "machine_stream.h"
 #include "marker_files.h"
+#include "stored_archive.h"
 #include "stored_parts.h"
 
 #include <stdio.h>
@@ -178,7 +179,8 @@ static enum dgraft_status check_end(const struct stored *stored, struct dgraft_w
     const struct dgraft_stored_source *source = stored->source;
     const struct dgraft_stored_state *state = stored->state;
     char text[ENTRY_TEXT_BYTES];
-    if (!has_limit(source) || (state->at_limit && (state->committed || !state->summary.refused))) {
+    if (stored->is_archive || !has_limit(source) ||
+        (state->at_limit && (state->committed || !state->summary.refused))) {
         return DGRAFT_OK;
     }
     if (state->applied.index < state->summary.snapshot.index && !state->at_limit) {
@@ -267,7 +269,7 @@ static enum dgraft_status load_state(struct stored *stored, struct dgraft_why *w
     } else if (summary->incomplete) {
         status = dgraft_why_set(why, DGRAFT_STATUS_DAMAGED,
                                 "%.300s is incomplete: the file is cut short; copy it again", stored->source->path);
-    } else if ((summary->refused && !has_limit(stored->source)) ||
+    } else if ((summary->refused && !has_limit(stored->source) && !stored->is_archive) ||
                (summary->segments == 0 && summary->snapshot.index == 0)) {
         status = dgraft_why_set(why, DGRAFT_STATUS_DAMAGED, "%.300s is damaged; `raftctl inspect` says what is wrong",
                                 stored->source->path);
@@ -327,13 +329,49 @@ uint64_t dgraft_restore_origin(const struct dgraft_inspect_summary *summary, con
     return dgraft_snapshot_digest(bytes, sizeof bytes) | 1;
 }
 
+static enum dgraft_status load_directory(struct stored *stored, struct dgraft_why *why)
+{
+    enum dgraft_status status = load_state(stored, why);
+
+    /* A log of many files is not kept open completely. The snapshot that replaced the missing part replaces the
+     * state. */
+    for (int tries = 1; (stored->gone != 0 || stored->again) && tries < TRIES_MAX; tries++) {
+        status = load_state(stored, why);
+    }
+
+    dgraft_stored_close_base(stored, &stored->own);
+    dgraft_stored_close_base(stored, &stored->backup);
+    return status;
+}
+
+/* The load sees no piece after the folder's first hole, so it cannot cross that. */
+static enum dgraft_status load_folder(struct stored *stored, struct dgraft_why *why)
+{
+    struct dgraft_fs *fs = stored->fs;
+    struct stored_folder folder;
+    enum dgraft_status status = dgraft_stored_read_folder(fs, stored->source->path, NULL, &folder, why);
+    if (status != DGRAFT_OK || (status = dgraft_stored_admit_folder(&folder, stored->source, why)) != DGRAFT_OK) {
+        return status;
+    }
+
+    struct archive_view view;
+    stored->fs = dgraft_archive_view(&view, fs, folder.files.last.sequence);
+    stored->is_archive = true;
+    status = load_directory(stored, why);
+    stored->fs = fs;
+
+    status = dgraft_stored_judge_folder(&folder, stored->source, status, stored->state, why);
+    return status == DGRAFT_OK ? dgraft_stored_see_archive(fs, folder.path, stored->state, why) : status;
+}
+
 enum dgraft_status dgraft_stored_state_observe(struct dgraft_fs *fs, const struct dgraft_stored_source *source,
                                                const struct dgraft_state_machine *machine,
                                                struct load_observer *observer, struct dgraft_stored_state *state,
                                                struct dgraft_why *why)
 {
+    struct dgraft_stored_source chosen = *source;
     struct stored stored = {.fs = fs,
-                            .source = source,
+                            .source = &chosen,
                             .machine = machine,
                             .state = state,
                             .observer = observer,
@@ -345,16 +383,14 @@ enum dgraft_status dgraft_stored_state_observe(struct dgraft_fs *fs, const struc
                               "the machine has no `apply`: one that is durable by itself has its state already");
     }
 
-    enum dgraft_status status = load_state(&stored, why);
-
-    /* A log of many files is not kept open completely. The snapshot that replaced the missing part replaces the
-     * state. */
-    for (int tries = 1; (stored.gone != 0 || stored.again) && tries < TRIES_MAX; tries++) {
-        status = load_state(&stored, why);
+    char folder[ARCHIVE_PATH_BYTES];
+    enum dgraft_status status = DGRAFT_OK;
+    if (dgraft_archive_kind(fs, source->path) == ARCHIVE_NONE) {
+        status = load_directory(&stored, why);
+    } else if ((status = dgraft_stored_choose_folder(fs, &chosen, folder, why)) == DGRAFT_OK) {
+        status = load_folder(&stored, why);
     }
 
-    dgraft_stored_close_base(&stored, &stored.own);
-    dgraft_stored_close_base(&stored, &stored.backup);
     last_load = (struct last_load){.fingerprint = 0};
     if (status == DGRAFT_OK && machine != NULL) {
         last_load = (struct last_load){.context = machine->context,

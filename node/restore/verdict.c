@@ -2,6 +2,7 @@
  * node may repair: a start asks the same two. */
 #include <dgraft/verdict.h>
 
+#include "archive_files.h"
 #include "history_tap.h"
 #include "marker_files.h"
 #include "moved_members.h"
@@ -167,7 +168,8 @@ static enum dgraft_start_outcome foresee_start(const struct dgraft_verdict *verd
     const enum start_repair needed = summary->recovering          ? START_REPAIRS_ALL
                                      : summary->missing_count > 0 ? START_REPAIRS_ENTRIES
                                                                   : START_REPAIRS_NOTHING;
-    if (summary->refused || needed > dgraft_start_may_repair(summary, &verdict->members)) {
+    if (summary->refused || summary->term == DGRAFT_ARCHIVE_TERM ||
+        needed > dgraft_start_may_repair(summary, &verdict->members)) {
         return DGRAFT_START_IS_REFUSED;
     }
     return summary->running || dgraft_members_find(&verdict->members, summary->identity.node) != NULL
@@ -193,6 +195,11 @@ static void advise_start(const struct dgraft_verdict *verdict, char remedy[DGRAF
 
     /* A stored state may have entries that the log has lost. SQLite always has one, which is not read here. */
     const bool is_outrun = summary->end_lost && dgraft_words()->replace != NULL;
+    if (summary->term == DGRAFT_ARCHIVE_TERM) {
+        append(remedy, ARCHIVE_DAMAGE_REMEDY);
+        return;
+    }
+
     if (verdict->is_file) {
         append(remedy, "if this is a backup, copy it again or use another one; if it is a file of a node's directory, "
                        "inspect the directory");
@@ -418,12 +425,14 @@ enum dgraft_status dgraft_judge_visit(struct dgraft_fs *fs, const char *path,
     if (status != DGRAFT_OK) {
         return status;
     }
+
+    const bool is_node = !verdict->is_file && verdict->summary.term != DGRAFT_ARCHIVE_TERM;
     judge_damage(&verdict_builder);
-    if (!verdict->is_file) {
+    if (is_node) {
         judge_promises(verdict);
     }
     judge_trust(&verdict_builder);
-    if (!verdict->is_file && !verdict->is_newer) {
+    if (is_node && !verdict->is_newer) {
         judge_markers(&verdict_builder);
         judge_history(&verdict_builder);
     }

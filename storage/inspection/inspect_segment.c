@@ -1,5 +1,6 @@
 /* Inspects one segment: shows its header, batches and records, and reports damage with the entries that it may
  * concern. */
+#include "archive_files.h"
 #include "inspect_pass.h"
 #include "min_max.h"
 #include "rebuilt_headers.h"
@@ -20,6 +21,9 @@ void dgraft_inspect_tell(struct dgraft_inspect_pass *pass, const char *path, uin
     va_end(arguments);
     pass->summary->damages += severity == DGRAFT_SEVERITY_DAMAGE ? 1 : 0;
     pass->summary->notes += severity == DGRAFT_SEVERITY_NOTE ? 1 : 0;
+    if (severity == DGRAFT_SEVERITY_DAMAGE && pass->summary->term == DGRAFT_ARCHIVE_TERM) {
+        remedy = ARCHIVE_DAMAGE_REMEDY;
+    }
     if (pass->visitor->finding != NULL) {
         pass->visitor->finding(pass->visitor->context, path, offset, severity, text, remedy);
     }

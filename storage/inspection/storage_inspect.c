@@ -666,6 +666,11 @@ static enum dgraft_status run_pass(struct dgraft_inspect_pass *pass, struct dgra
         status = dgraft_why_errno(pass->why, &pass->disk, "open", "", listed);
     }
 
+    /* Each batch of an archive has its term, so a copy needs no `state` to show what it is. */
+    if (pass->saved_term == DGRAFT_ARCHIVE_TERM) {
+        pass->summary->term = DGRAFT_ARCHIVE_TERM;
+    }
+
     dgraft_window_free(&pass->scan.window);
     dgraft_plan_free(&pass->plan);
     dgraft_log_index_free(&pass->log);

@@ -15,7 +15,7 @@ cd "$(dirname "$0")/../.."
 export LC_ALL=C
 build=$1
 FOLDERS=(system metrics protocol state flight directory driver/{private,base,jobs,log,peers,send,requests,forward,apply}
-    driver/{compact,reconcile,quarantine,snapshot,scrub,health} driver restore admin client/host client/base client
+    driver/{feed,compact,reconcile,quarantine,snapshot,scrub,health} driver restore admin client/host client/base client
     client/{threads,kv,caller} runtime replica/{base,callers,calls,bootstrap,operate} replica replica/{check,abi}
     testing/sim testing) # from the bottom up
 FOLDERS=("${FOLDERS[@]/#/node/}")
@@ -115,7 +115,7 @@ complain < <(tsort <<<"$calls" 2>&1 >/dev/null | sed -E 's/^tsort: //; s|.*conta
 sources=(node/driver/*.[ch] node/driver/*/*.[ch])
 [ "${2:-}" != --source ] || sources+=("$3")
 owners='(base|jobs|log|peers|sender|requests|forwarder|applier'
-owners+='|compactor|quarantine|snapshotter|scrubber|health_tracker)'
+owners+='|feed|compactor|quarantine|snapshotter|scrubber|health_tracker)'
 complain < <(grep -nE "(driver->$owners\.|[a-z]->$owners->)[][a-z_.>-]+( [-+|&]?= |\+\+|--;)" "${sources[@]}" |
     sed 's/$/  <- assigns to another module/')
 

@@ -21,8 +21,9 @@ raftctl_folder(input LINKS dgraft_cli dgraft::dgraft PkgConfig::DGRAFT_ARCHIVE P
     SOURCES input_files.c input_store.c input_stream.c input_unpack.c)
 target_include_directories(raftctl_input PRIVATE "${PROJECT_SOURCE_DIR}/storage/inspection") # rebuilt_headers.h
 raftctl_folder(common LINKS raftctl_input kv_client dgraft_cli dgraft_point PkgConfig::DGRAFT_JANSSON
-    SOURCES client_options.c field_names.c finding_report.c json_output.c local_instance.c point_options.c)
-dgraft_uses_private(raftctl_common PRIVATE restore) # verdict_visit.h
+    SOURCES archive_folders.c client_options.c field_names.c finding_report.c json_output.c local_instance.c
+            point_options.c)
+dgraft_uses_private(raftctl_common PUBLIC restore) # stored_archive.h, verdict_visit.h
 
 # Commands for a running cluster
 raftctl_folder(store LINKS raftctl_common
@@ -41,24 +42,25 @@ raftctl_folder(member LINKS raftctl_common dgraft_status
 raftctl_folder(backup LINKS raftctl_member raftctl_store
     SOURCES backup_check.c backup_fetch.c backup_source.c command_backup.c command_snapshot.c)
 dgraft_uses_private(raftctl_backup PRIVATE admin driver/private)
+raftctl_folder(archive LINKS raftctl_backup dgraft_archiver dgraft_http
+    SOURCES archive_health.c archive_upkeep.c command_archive.c)
 
 # Commands for files and directories
 raftctl_folder(format LINKS raftctl_common dgraft_status
     SOURCES command_format.c format_damaged.c format_from.c format_hint.c format_join.c format_opaque.c format_salvage.c
             format_sessions.c format_snapshot.c format_spool.c command_restore.c format_options.c)
-dgraft_uses_private(raftctl_format PRIVATE directory restore state system) # the decoders of a snapshot
+dgraft_uses_private(raftctl_format PRIVATE directory state system) # the decoders of a snapshot
 raftctl_folder(key LINKS raftctl_common
     SOURCES command_key.c)
 raftctl_folder(inspect LINKS raftctl_format
-    SOURCES command_inspect.c inspect_follow.c inspect_hint.c inspect_json.c inspect_other.c inspect_payload.c
-            inspect_history.c inspect_object.c inspect_row.c inspect_run.c inspect_sessions.c inspect_text.c
+    SOURCES command_inspect.c inspect_archive.c inspect_follow.c inspect_hint.c inspect_json.c inspect_other.c
+            inspect_payload.c inspect_history.c inspect_object.c inspect_row.c inspect_run.c inspect_sessions.c inspect_text.c
             inspect_path.c inspect_verdict.c)
 dgraft_uses_private(raftctl_inspect PUBLIC directory state) # the table of sessions, marker files
-dgraft_uses_private(raftctl_inspect PRIVATE restore) # verdict_visit.h
 target_include_directories(raftctl_inspect PRIVATE "${PROJECT_SOURCE_DIR}/storage/inspection") # inspect_bulk.h
 raftctl_folder(log LINKS raftctl_inspect PkgConfig::DGRAFT_XXHASH
-    SOURCES command_log.c log_conditions.c log_decoder.c log_filter.c log_grep.c log_kept.c log_pending.c log_print.c
-            log_raw.c log_reader.c log_show.c log_stats.c log_summary.c)
+    SOURCES command_log.c log_archive.c log_conditions.c log_decoder.c log_filter.c log_grep.c log_kept.c log_pending.c
+            log_print.c log_raw.c log_reader.c log_show.c log_stats.c log_summary.c)
 target_include_directories(raftctl_log PRIVATE "${PROJECT_SOURCE_DIR}/storage/inspection") # inspect_bulk.h
 raftctl_folder(verify LINKS raftctl_common
     SOURCES command_verify.c verify_backups.c verify_findings.c verify_json.c verify_logs.c verify_members.c

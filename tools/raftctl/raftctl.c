@@ -73,9 +73,11 @@ static const struct command commands[] = {
 
     {"snapshot", "make nodes write a snapshot and drop the log before it", command_snapshot, &command_snapshot_argp,
      CONFIRMS, BACKUPS},
+    {"archive", "follow the log into files that never change, for another site", command_archive, &command_archive_argp,
+     CONFIRMS, BACKUPS},
     {"backup", "copy the state of a running cluster to a file", command_backup, &command_backup_argp, CONFIRMS,
      BACKUPS},
-    {"restore", "make a new cluster from a backup, or go back to an earlier state", command_restore,
+    {"restore", "make a new cluster from an archive or a backup, also at an earlier point", command_restore,
      &command_restore_argp, CONFIRMS, BACKUPS},
 
     {"log", "print, search and follow the entries of a log", command_log, &command_log_argp, PRINTS, FILES},

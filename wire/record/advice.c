@@ -18,6 +18,7 @@ static const struct dgraft_words replica_words = {
     .accept_suspect = "`accept_suspect`",
     .backup = "`backup`",
     .limit = "`last_index` or `last_time_ns`",
+    .last_index = "a `last_index` of ",
     .skip = "a `skip` of ",
     .timeout = "`timeout_ms`",
     .key = "`key_file`",

@@ -24,9 +24,10 @@ struct dgraft_words {
     const char *add_member;
     const char *accept_loss;
     const char *accept_suspect;
-    const char *backup; /* the older backup with which a restore begins */
-    const char *limit;  /* the point at which it ends */
-    const char *skip;   /* comes directly before a number */
+    const char *backup;     /* the older backup with which a restore begins */
+    const char *limit;      /* the point at which it ends */
+    const char *last_index; /* these two come directly before a number */
+    const char *skip;
     const char *timeout;
     const char *key;
     const char *directory;

@@ -55,7 +55,7 @@ void dgraft_log_take_clock(struct log *log, dgraft_node_id from, uint64_t wall_n
     }
 }
 
-static uint64_t time_now_ns(const struct log *log)
+uint64_t dgraft_log_time_now_ns(const struct log *log)
 {
     const struct base *base = log->base;
     const bool goes_on = log->log_time_ns != 0 && base->now_ns > log->log_time_at_ns;
@@ -67,7 +67,7 @@ static uint64_t time_now_ns(const struct log *log)
 
 uint64_t dgraft_log_stamp(struct log *log)
 {
-    const uint64_t time_ns = time_now_ns(log);
+    const uint64_t time_ns = dgraft_log_time_now_ns(log);
     if (time_ns == log->base->wall_ns) {
         dgraft_log_see_time(log, time_ns);
     } else if (time_ns > log->log_time_ns) { /* it was computed for the beginning of the turn */
@@ -79,6 +79,6 @@ uint64_t dgraft_log_stamp(struct log *log)
 
 uint64_t dgraft_log_time_ahead_ns(const struct log *log)
 {
-    const uint64_t time_ns = time_now_ns(log);
+    const uint64_t time_ns = dgraft_log_time_now_ns(log);
     return log->base->wall_ns != 0 && time_ns > log->base->wall_ns ? time_ns - log->base->wall_ns : 0;
 }

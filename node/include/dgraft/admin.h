@@ -1,5 +1,5 @@
-/* Answers the requests of raftctl for any program: status, metrics, changes of the members, transfer, snapshot, backup
- * and upgrade.
+/* Answers the requests of raftctl for any program: status, metrics, changes of the members, transfer, snapshot, backup,
+ * upgrade, and the log for an archive.
  *
  * A node has this module if its option `admin` is set. A program that runs a driver itself calls dgraft_admin_new. The
  * module is a request handler in front of the program's handler, which gets all other kinds. It has no threads.
@@ -18,7 +18,7 @@
  *             membership: checksum u32, index u64
  *   UPGRADE   version u32, 0 u32, cluster's number u64      -; the cluster has this version of commands, or a later one
  *
- * BACKUP also has a longer form, with a ticket, which raftctl uses: see docs/wire-format.md.
+ * BACKUP also has a longer form, with a ticket, which raftctl uses. docs/wire-format.md describes it, and LOG.
  *
  * SNAPSHOT, TRANSFER and CHANGE name the state that they are meant for, so a replayed request does nothing. Copy these
  * fields from the status: `transfers` is its `requests.transfers`, which counts the node's attempts to begin a

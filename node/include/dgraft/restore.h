@@ -71,8 +71,8 @@ struct dgraft_restore {
 
 /* Returns whether a state that dgraft_stored_state_load loaded from `path` certainly has every write that its cluster
  * confirmed. That is so if `path` is the undamaged directory of the only voter, that voter's snapshot file if its log
- * has no later entry, or a snapshot file outside a node's directory, which counts as a backup of one moment. An old
- * copy of a directory cannot be told from the original.
+ * has no later entry, or a snapshot file outside a node's directory, which counts as a backup of one moment. So does
+ * an archive. An old copy of a directory cannot be told from the original.
  *
  * After false, `why` says what may be missing. If its code is UNSUPPORTED, the state is suspect: it may have diverged,
  * and not only be incomplete. Cost: a directory is read once more. */

@@ -35,7 +35,7 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_stored_state_load(struct dgraft_fs *fs
 /* The files that dgraft_stored_state_load_to loads, and the point in their history at which it stops. If both limits
  * are set, the earlier one applies. */
 struct dgraft_stored_source {
-    const char *path;        /* a node's directory, or a snapshot file */
+    const char *path;        /* a node's directory, a snapshot file, an archive, or one of its folders */
     const char *backup;      /* an older backup of the same cluster, which the log in `path` continues; NULL: none */
     dgraft_index last_index; /* the last entry to apply; 0: no limit */
     /* Loading stops before the first entry whose log time, since 1970, is later than this; 0: no limit. */
@@ -79,7 +79,11 @@ struct dgraft_stored_state {
  * Returns as dgraft_stored_state_load, and also: NOT_FOUND if the files do not reach back to a limit, or end before
  * `last_index`; `why` then names the entry that they reach, and its time. FOREIGN if the log does not continue the
  * backup. UNSUPPORTED if `backup` is not an intact backup file. DAMAGED if an entry within a limit cannot be read. A
- * time after the last entry is not an error. */
+ * time after the last entry is not an error.
+ *
+ * Of an archive, the newest folder that has the point is loaded, and `end` covers all of its folders. NOT_FOUND: a gap,
+ * a missing file or damage lies before the point, or before the end if there is no limit. FOREIGN: two clusters in it
+ * have that point. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_stored_state_load_to(struct dgraft_fs *fs,
                                                                const struct dgraft_stored_source *source,
                                                                const struct dgraft_state_machine *machine,

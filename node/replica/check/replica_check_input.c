@@ -1,5 +1,6 @@
 /* Collects the commands of a check, from the caller's array or from a member's files (replica_check.h). */
 #include "replica_check.h"
+#include "stored_archive.h"
 
 #include "marker_files.h"
 #include "time_units.h"
@@ -125,14 +126,16 @@ static bool save_nothing(void *context, struct dgraft_snapshot_writer *writer)
 static bool read_files(struct check *check, struct dgraft_why *why)
 {
     const struct dgraft_replica_options *program = check->programs[CHECK_CURRENT];
-    const struct dgraft_stored_source source = {.path = check->options.path};
+    struct dgraft_stored_source source = {.path = check->options.path};
     const struct dgraft_state_machine machine = {.context = &check->input,
                                                  .apply = keep_commands,
                                                  .snapshot = save_nothing,
                                                  .restore = keep_base,
                                                  .version = program->version};
     struct dgraft_stored_state state;
-    if (dgraft_program_admit(dgraft_fs_posix(), source.path, program->program, why) != DGRAFT_OK ||
+    char folder[ARCHIVE_PATH_BYTES];
+    if (dgraft_stored_choose_folder(dgraft_fs_posix(), &source, folder, why) != DGRAFT_OK ||
+        dgraft_program_admit(dgraft_fs_posix(), source.path, program->program, why) != DGRAFT_OK ||
         dgraft_stored_state_load_to(dgraft_fs_posix(), &source, &machine, &state, why) != DGRAFT_OK) {
         return false;
     }

@@ -141,6 +141,10 @@ struct dgraft_inspect_stretch {
     dgraft_index last;
 };
 
+/* As `term` of a summary, marks a folder or a piece of an archive, which `raftctl archive` writes. No node starts on
+ * it, and its identity names no member. */
+#define DGRAFT_ARCHIVE_TERM (UINT64_C(1) << 62)
+
 /* What dgraft_inspect has found in a directory or file. */
 struct dgraft_inspect_summary {
     struct dgraft_identity identity;

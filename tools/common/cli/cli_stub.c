@@ -89,7 +89,8 @@ bool cli_stub_find_replica(const char *path, char replica[PATH_MAX])
     .restore = "`" CLI_STUB_PROGRAM " restore`", .restore_to = "`" CLI_STUB_PROGRAM " restore DATABASE NEW --to ",     \
     .restore_wrong = "give a `raftctl backup --force` to `" CLI_STUB_PROGRAM " restore --accept-suspect`",             \
     .add_member = "`raftctl member add`", .accept_loss = "--accept-loss", .accept_suspect = "--accept-suspect",        \
-    .backup = "--backup", .limit = "--to", .skip = "--skip ", .directory = "the path", .retry = ""
+    .backup = "--backup", .limit = "--to", .last_index = "--to ", .skip = "--skip ", .directory = "the path",          \
+    .retry = ""
 
 static const struct dgraft_words setting_words = {COMMAND_WORDS,
                                                   .timeout = "`wait_ms`",

@@ -84,8 +84,8 @@ bool http_node_open(struct http_node *http, const struct http_address *address, 
 {
     char line[2 * DGRAFT_WHY_BYTES];
     http->started_s = (uint64_t)time(NULL);
-    http->server =
-        http_server_open(address, has_key, (struct http_source){http, answer}, exit_code, line, sizeof(line));
+    http->server = http_server_open(address, has_key, (struct http_source){.context = http, .answer = answer},
+                                    exit_code, line, sizeof(line));
     if (http->server != NULL) {
         (void)snprintf(line, sizeof(line), "serves HTTP on %s", http_server_url(http->server));
     }

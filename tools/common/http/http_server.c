@@ -105,7 +105,8 @@ static enum MHD_Result on_request(void *context, struct MHD_Connection *connecti
     }
 
     for (const struct route *route = routes; route < routes + sizeof(routes) / sizeof(routes[0]); route++) {
-        if (strcmp(path, route->path) != 0) {
+        const bool is_of_page = route->file != NULL || route->resource == HTTP_STATE;
+        if (strcmp(path, route->path) != 0 || (is_of_page && server->source.lacks_page)) {
             continue;
         }
         if (route->file != NULL) {
@@ -116,7 +117,8 @@ static enum MHD_Result on_request(void *context, struct MHD_Connection *connecti
     }
 
     return respond(connection, MHD_HTTP_NOT_FOUND, PLAIN_TEXT,
-                   strdup("not found: try /, /metrics, /health or /live\n"));
+                   strdup(server->source.lacks_page ? "not found: try /metrics, /health or /live\n"
+                                                    : "not found: try /, /metrics, /health or /live\n"));
 }
 
 /* Frees a slot. libmicrohttpd sees the end of the stream, and closes the socket. */

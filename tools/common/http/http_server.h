@@ -21,6 +21,7 @@ struct http_answer {
 struct http_source {
     void *context;
     struct http_answer (*answer)(void *context, enum http_resource resource); /* called on the server's thread */
+    bool lacks_page;                                                          /* it has no HTTP_STATE */
 };
 
 /* Listens and starts the thread. A process without a key stays on loopback (without_key.h). Returns NULL on failure,

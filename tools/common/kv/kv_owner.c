@@ -113,6 +113,17 @@ static int see_snapshot_name(void *context, const char *name)
     return 0;
 }
 
+/* Writes the path of the segment evidence->newest. Returns whether that exists. */
+static bool name_segment(const struct evidence *evidence, char path[PATH_MAX])
+{
+    (void)snprintf(path, PATH_MAX, "%s/" DGRAFT_SEGMENT_FORMAT, evidence->directory, evidence->newest);
+    const int file = evidence->fs->ops->open(evidence->fs, path, DGRAFT_FS_READ);
+    if (file >= 0) {
+        (void)evidence->fs->ops->close(evidence->fs, file);
+    }
+    return file >= 0;
+}
+
 /* Reads segments from the newest one back, until a command is foreign, or `enough` are raftd's. */
 static void see_log(struct evidence *evidence, uint64_t enough)
 {
@@ -120,11 +131,14 @@ static void see_log(struct evidence *evidence, uint64_t enough)
     char path[PATH_MAX];
     evidence->below = UINT64_MAX;
     while (evidence->foreign_command == 0 && evidence->own_commands < enough) {
-        evidence->newest = 0;
-        if (fs->ops->list(fs, evidence->directory, see_segment_name, evidence) != 0 || evidence->newest == 0) {
-            return;
+        evidence->newest = evidence->below - 1;
+        if (!name_segment(evidence, path)) { /* an archive has too many files to list them for each */
+            evidence->newest = 0;
+            if (fs->ops->list(fs, evidence->directory, see_segment_name, evidence) != 0 || evidence->newest == 0) {
+                return;
+            }
+            (void)name_segment(evidence, path);
         }
-        (void)snprintf(path, sizeof path, "%s/" DGRAFT_SEGMENT_FORMAT, evidence->directory, evidence->newest);
         see_file(evidence, path);
         evidence->below = evidence->newest;
     }

@@ -151,6 +151,10 @@ void point_print(FILE *stream, struct dgraft_fs *fs, const struct dgraft_stored_
     }
 
     warn_of_same_period(source, &state->dropped, period_end_ns);
+    if (state->summary.term == DGRAFT_ARCHIVE_TERM) {
+        return; /* its batches have the log's time, and no clock to compare that with */
+    }
+
     const uint64_t stored_ns = compare_clocks(dgraft_history_fs(&view, fs, state->applied.index), source->path,
                                               state->end.log_time_ns, state->applied.index);
     if (stored_ns > source->last_time_ns && stored_ns >= state->log_time_ns + AHEAD_MIN_NS) {

@@ -13,6 +13,9 @@ struct backup {
     dgraft_time_ns timeout_ns; /* for how long there may be no progress */
     char target[PATH_MAX];     /* FILE, or the file that it links to */
     bool force;                /* a member with a wrong state may supply it */
+    bool shows_progress;       /* if standard error is a terminal */
+    uint64_t bytes_max;        /* a larger one counts as a full disk */
+    const char *path;          /* of `file` */
     int file;
     uint64_t wrong_node; /* the one that did; 0: none */
     bool is_in_doubt;    /* its state differs from that of another member */

@@ -259,6 +259,8 @@ int command_backup(int argc, char **argv)
     static struct backup backup;
     backup.program = argv[0];
     backup.force = arguments.force;
+    backup.shows_progress = true;
+    backup.bytes_max = UINT64_MAX;
     backup.timeout_ns = (dgraft_time_ns)(arguments.client.timeout_seconds * 1e9);
     if (arguments.streams) {
         (void)snprintf(backup.target, sizeof backup.target, "%s/raftctl-backup", temporary_directory());
@@ -274,6 +276,7 @@ int command_backup(int argc, char **argv)
     exit_code = EXIT_FAILURE;
     backup.file = cli_part_open(backup.target);
     if (backup.file >= 0) {
+        backup.path = cli_part_name();
         if (arguments.streams ? stream_backup(&backup) : store_backup(&backup)) {
             report(&backup, &arguments);
             exit_code = EXIT_SUCCESS;

@@ -158,8 +158,13 @@ struct client_engine *client_open(const char *program, const struct client_optio
         return NULL;
     }
 
-    enum dgraft_status status = dgraft_client_open(
-        client->servers, client->key_file, (dgraft_time_ns)(client->timeout_seconds * 1e9), &opened, why, sizeof(why));
+    const struct client_config config = {.servers = client->servers,
+                                         .key_file = client->key_file,
+                                         .timeout_ns = (dgraft_time_ns)(client->timeout_seconds * 1e9),
+                                         .mode = client->mode,
+                                         .host = dgraft_client_system_host(),
+                                         .frontend = dgraft_client_kv_frontend()};
+    const enum dgraft_status status = dgraft_client_open_with(&config, &opened, why, sizeof(why));
     if (status == DGRAFT_OK) {
         return opened;
     }

@@ -11,6 +11,7 @@ struct client_options {
     const char *servers;  /* NULL before parsing: then --servers or DGRAFT_SERVERS */
     const char *key_file; /* NULL: datagrams are not sealed */
     double timeout_seconds;
+    enum client_mode mode;
     bool offline; /* the command asks no server */
 };
 

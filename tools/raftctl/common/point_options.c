@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <restore_finish.h>
 #include <stdio.h>
+#include <stored_archive.h>
 
 enum { OPTION_TO = 512, OPTION_BACKUP };
 
@@ -50,11 +51,27 @@ uint64_t point_period_end_ns(void)
     return period_end_ns;
 }
 
+/* Replaces an archive by its folder that has the point. */
+static bool choose_folder(const char *program, struct dgraft_stored_source *source)
+{
+    static char folder[ARCHIVE_PATH_BYTES];
+    struct dgraft_why why;
+    char escaped[2 * DGRAFT_WHY_BYTES];
+    if (dgraft_stored_choose_folder(input_fs(), source, folder, &why) != DGRAFT_OK) {
+        (void)fprintf(stderr, "%s: %s\n", program, cli_escape_text(why.text, escaped, sizeof escaped));
+        return false;
+    }
+    return true;
+}
+
 bool point_open(const char *program, struct dgraft_stored_source *source)
 {
     source->path = input_open_one(program, source->path);
-    if (source->path == NULL || source->backup == NULL) {
-        return source->path != NULL;
+    if (source->path == NULL || !choose_folder(program, source)) {
+        return false;
+    }
+    if (source->backup == NULL) {
+        return true;
     }
     source->backup = input_open_one(program, source->backup);
     return source->backup != NULL;
@@ -62,7 +79,10 @@ bool point_open(const char *program, struct dgraft_stored_source *source)
 
 void point_warn_of_findings(const struct dgraft_stored_source *source, enum finding_form form)
 {
-    finding_warn(source->path, form);
+    /* Loading refuses an archive for damage that matters, and to look for other damage would read it all once more. */
+    if (dgraft_archive_kind(input_fs(), source->path) == ARCHIVE_NONE) {
+        finding_warn(source->path, form);
+    }
     if (source->backup != NULL) {
         finding_warn(source->backup, form);
     }

@@ -7,7 +7,8 @@
 #include <input_files.h>
 
 static const struct argp_option options[] = {
-    {"from", 'f', "PATH", 0, "A backup, or the directory of a node. Use the same files for every member", 0},
+    {"from", 'f', "PATH", 0, "An archive, a backup, or the directory of a node. Use the same files for every member",
+     0},
     {"accept-loss", OPTION_ACCEPT_LOSS, NULL, 0,
      "Go on although PATH may lack confirmed writes, because it is damaged or other members may have more", 0},
     {"accept-suspect", OPTION_ACCEPT_SUSPECT, NULL, 0, "Go on although the state in PATH or --backup may have diverged",

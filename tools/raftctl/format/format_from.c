@@ -190,7 +190,7 @@ void format_from_print_point(const struct format_from *what, const struct dgraft
     if (input_has_rebuilt_header()) {
         (void)puts("  a segment's header is damaged, and the batches after it were read all the same");
     }
-    if (what->continues || point_given(&what->source)) {
+    if (what->continues || point_given(&what->source) || state->summary.term == DGRAFT_ARCHIVE_TERM) {
         point_print(stdout, input_fs(), &what->source, state, point_period_end_ns());
     }
     if (what->continues) {
@@ -202,9 +202,10 @@ void format_from_print_point(const struct format_from *what, const struct dgraft
     (void)fflush(stdout);
     point_warn_of_restore(&what->source, state);
     if (what->continues && state->summary.running) {
-        (void)fputs("warning: the old node is still running. If its log grows, "
-                    "members that are restored later refuse this one; stop it first\n",
-                    stderr);
+        (void)fprintf(stderr,
+                      "warning: the %s is still running. If its log grows, "
+                      "members that are restored later refuse this one; stop it first\n",
+                      state->summary.term == DGRAFT_ARCHIVE_TERM ? "archiver" : "old node");
     }
 }
 

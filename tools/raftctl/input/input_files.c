@@ -4,6 +4,7 @@
 #include "input_store.h"
 #include "input_unpack.h"
 
+#include <archive_files.h>
 #include <cli_escape.h>
 #include <cli_number.h>
 #include <cli_stub.h>
@@ -301,6 +302,23 @@ static bool open_path(const char *path, struct input *input)
     return unpacked && list_content(input, root);
 }
 
+/* The newest folder speaks for an archive. */
+static void note_program(const char *path)
+{
+    struct archive_list list;
+    char folder[ARCHIVE_PATH_BYTES];
+    if (dgraft_archive_list(input_fs(), path, &list, NULL) == DGRAFT_OK && list.count > 0) {
+        path = dgraft_archive_path(path, list.names[list.count - 1].text, folder);
+    }
+    free(list.names);
+
+    struct dgraft_program program;
+    struct dgraft_why unread;
+    if (dgraft_program_read(input_fs(), path, &program, &unread) == DGRAFT_OK) {
+        cli_stub_note_program(program.name);
+    }
+}
+
 bool input_open(const char *path, struct input *input)
 {
     char replica[PATH_MAX];
@@ -312,11 +330,7 @@ bool input_open(const char *path, struct input *input)
 
     const bool opened = open_path(path, input);
     for (unsigned i = 0; opened && i < input->count; i++) {
-        struct dgraft_program program;
-        struct dgraft_why unread;
-        if (dgraft_program_read(input_fs(), input->paths[i], &program, &unread) == DGRAFT_OK) {
-            cli_stub_note_program(program.name);
-        }
+        note_program(input->paths[i]);
     }
     return opened;
 }

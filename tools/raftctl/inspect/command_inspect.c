@@ -1,8 +1,9 @@
 /* raftctl inspect: shows the contents of a node's files. It only reads, and works while the node runs. */
 #include "commands.h"
+#include "inspect_archive.h"
 #include "inspect_follow.h"
-#include "inspect_view.h"
 
+#include <archive_files.h>
 #include <argp.h>
 #include <cli_escape.h>
 #include <cli_number.h>
@@ -76,6 +77,9 @@ static void check_follow(const struct arguments *arguments, const struct argp_st
     }
     if (arguments->follow && arguments->path_count != 1) {
         argp_error(state, "--follow wants one directory");
+    }
+    if (arguments->follow && dgraft_archive_kind(dgraft_fs_posix(), arguments->paths[0]) == ARCHIVE_ROOT) {
+        argp_error(state, "--follow wants one folder of an archive; `raftctl log --follow` follows all of it");
     }
     if (arguments->follow && (arguments->view.quiet || arguments->view.rows == INSPECT_ROWS_NONE)) {
         argp_error(state, "--follow shows batches, which --quiet and --no-records leave out");
@@ -168,6 +172,15 @@ static void print_unopened(const struct arguments *arguments, const char *name, 
     }
 }
 
+static bool show_one(const struct arguments *arguments, const char *path)
+{
+    if (dgraft_archive_kind(input_fs(), path) != ARCHIVE_NONE) {
+        return inspect_show_archive(stdout, input_fs(), path, &arguments->view,
+                                    arguments->json ? INSPECT_AS_JSON : INSPECT_AS_TEXT);
+    }
+    return (arguments->json ? inspect_show_json : inspect_show_text)(stdout, input_fs(), path, &arguments->view);
+}
+
 /* Shows all that a path holds. Returns whether all of it is healthy. */
 static bool inspect_path(struct arguments *arguments, const char *path)
 {
@@ -182,9 +195,7 @@ static bool inspect_path(struct arguments *arguments, const char *path)
         if (i > 0 && !arguments->json && !arguments->view.quiet) {
             (void)putchar('\n');
         }
-        const bool one = (arguments->json ? inspect_show_json : inspect_show_text)(stdout, input_fs(), input.paths[i],
-                                                                                   &arguments->view);
-        healthy = healthy && one;
+        healthy = show_one(arguments, input.paths[i]) && healthy;
     }
 
     input_close();
@@ -196,7 +207,8 @@ const struct argp command_inspect_argp = {
     parse,
     "PATH...",
     "Shows what a node's directory, or one of its files, holds: state slots, segments, batches and records. Then "
-    "reports any damage, and ends with a verdict and a remedy. It changes nothing, and the node may be running."
+    "reports any damage, and ends with a verdict and a remedy. It changes nothing, and the node may be running. Of an "
+    "archive, it checks all files, and shows the periods that can be restored, and the gaps between them."
     "\v" INPUT_HELP " For a large log, only the first and last batches and records are shown. Exit code: 0 all are "
     "healthy, 1 one has a finding, is incomplete or cannot be read, 2 misuse.\n\n"
     "Examples:\n"

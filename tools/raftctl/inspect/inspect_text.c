@@ -252,6 +252,13 @@ static void print_identity(const struct view *view, const char *path, const stru
         return;
     }
 
+    if (summary->term == DGRAFT_ARCHIVE_TERM) {
+        (void)fprintf(view->stream, "  of an archive of cluster %s\n  cluster id %016" PRIx64 "\n",
+                      cli_escape_text(summary->identity.cluster_name, escaped, sizeof(escaped)),
+                      summary->identity.cluster);
+        return;
+    }
+
     (void)fprintf(view->stream, "  node %u of cluster %s\n  cluster id %016" PRIx64 ", store %016" PRIx64 "%s\n",
                   summary->identity.node, cli_escape_text(summary->identity.cluster_name, escaped, sizeof(escaped)),
                   summary->identity.cluster, summary->identity.store,

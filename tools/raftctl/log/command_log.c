@@ -1,7 +1,8 @@
 /* raftctl log: prints, searches and follows the entries of a log. It only reads, and works while the node runs. */
 #include "commands.h"
-#include "log_show.h"
+#include "log_archive.h"
 
+#include <archive_files.h>
 #include <argp.h>
 #include <cli_escape.h>
 #include <cli_number.h>
@@ -238,6 +239,10 @@ static error_t parse(int key, char *argument, struct argp_state *state)
 /* Shows a directory with its kept segments, except those that the user cannot mean. */
 static bool show_history(const struct log_options *show, const char *path)
 {
+    if (dgraft_archive_kind(input_fs(), path) == ARCHIVE_ROOT) {
+        return log_show_archive(show, input_fs(), path);
+    }
+
     struct dgraft_history_view view;
     const bool follows_end = show->mode == LOG_MODE_FOLLOW && (show->only_new || show->last != 0);
     const struct dgraft_inspect_visitor nothing = {.trust_batches = true};
@@ -277,8 +282,8 @@ const struct argp command_log_argp = {
     options,
     parse,
     "PATH...",
-    "Prints the entries in a node's directory or segment, one per line: index, time, term, kind, session, status and "
-    "content. It changes nothing, and the node may be running."
+    "Prints the entries in a node's directory, an archive or a segment, one per line: index, time, term, kind, "
+    "session, status and content. It changes nothing, and the node may be running."
     "\vOnly entries with the status 'ok' are known to have taken effect. A write is 'failed' if its condition did not "
     "hold, and 'unknown' if these files do not show whether it held.\n\n"
     "TIME is a time such as " CLI_WHEN_FORMS ". It is local unless it names a zone; the output is in UTC. " INPUT_HELP

@@ -58,7 +58,8 @@ static bool print_line(struct show *show, const struct log_line *line, struct in
     const struct log_options *options = show->options;
     struct log_line later = *line;
     later.status = line->once_committed;
-    if (show->shown == 0 && options->terminal && !options->with_path) {
+    const bool is_first = show->shown == 0 && (options->part == NULL || !options->part->has_heading);
+    if (is_first && options->terminal && !options->with_path) {
         log_print_heading(options);
     }
     const bool waits =
@@ -158,7 +159,8 @@ static void report_no_match(const struct log_summary *summary)
 static void follow_log(struct show *show)
 {
     const struct log_options *options = show->options;
-    const uint64_t deadline = inspect_follow_deadline(options->duration_ns);
+    struct log_part *part = options->part;
+    const uint64_t deadline = part != NULL ? part->deadline : inspect_follow_deadline(options->duration_ns);
     struct dgraft_why why = {.text = ""};
     if (show->summary.owner == LOG_OWNER_RAFTD) {
         log_conditions_watch_all(show->summary.conditions, &options->filter);
@@ -173,10 +175,30 @@ static void follow_log(struct show *show)
     }
 
     show->reader.begin = (struct log_mark){.index = 0};
-    while (good && !show->reader.passed_end && inspect_follow_wait(options->stream, deadline) &&
-           check_read(show, log_summary_poll(&show->summary, &why), &why)) {
-        log_pending_confirm(&show->pending, options, show->path, &show->summary.history);
-        good = check_read(show, log_reader_poll(&show->reader, &why), &why);
+    bool is_last = false;
+    while (good && !is_last && !show->reader.passed_end && inspect_follow_wait(options->stream, deadline)) {
+        is_last = part != NULL && (part->was_superseded = part->is_superseded(part->context));
+        good = check_read(show, log_summary_poll(&show->summary, &why), &why);
+        if (good) {
+            log_pending_confirm(&show->pending, options, show->path, &show->summary.history);
+            good = check_read(show, log_reader_poll(&show->reader, &why), &why);
+        }
+    }
+}
+
+static void count_match(void *context, const struct log_line *line, struct inspect_place place)
+{
+    (void)line, (void)place;
+    ((struct show *)context)->shown++;
+}
+
+static void count_matches(struct show *show)
+{
+    struct dgraft_why why = {.text = ""};
+    show->reader.found = count_match;
+    show->reader.counting = true;
+    if (show->summary.may_match) {
+        (void)check_read(show, log_reader_read(&show->reader, &why), &why);
     }
 }
 
@@ -192,7 +214,7 @@ static void print_log(struct show *show)
     if (options->mode == LOG_MODE_STATS) {
         log_stats_add_files(show->stats, summary->fs, show->path);
         (options->json ? log_stats_print_json : log_stats_print_text)(show->stats, options->stream, show->path);
-    } else if (show->shown == 0) {
+    } else if (show->shown == 0 && options->part == NULL) {
         report_no_match(summary);
     }
     show->failed |= options->mode == LOG_MODE_RAW && !log_raw_write(&show->raw, options, show->path);
@@ -209,7 +231,14 @@ static void show_log(struct show *show)
         (options->last != 0 && !skip_to_last(show))) {
         return;
     }
-    if (options->mode != LOG_MODE_STATS && !(follows && options->only_new) && show->reader.begin.index == 0) {
+    if (options->part != NULL && options->part->only_counts) {
+        count_matches(show);
+        return;
+    }
+
+    const bool shows_beginning = options->mode != LOG_MODE_STATS && !(follows && options->only_new) &&
+                                 (options->part == NULL || !options->part->is_continued);
+    if (shows_beginning && show->reader.begin.index == 0) {
         report_beginning(&show->summary);
     }
     (follows ? follow_log : print_log)(show);
@@ -236,6 +265,11 @@ bool log_show(const struct log_options *options, struct dgraft_fs *fs, const cha
     if (damaged) {
         log_print_message(options, path,
                           "parts cannot be read, so entries may be missing; `raftctl inspect` says what to do");
+    }
+
+    if (options->part != NULL) {
+        options->part->matches = show.shown;
+        options->part->last = show.summary.history.last.index;
     }
 
     log_reader_free(&show.reader);

@@ -10,6 +10,23 @@
 
 enum log_mode { LOG_MODE_ENTRIES = 0, LOG_MODE_RAW = 1, LOG_MODE_STATS = 2, LOG_MODE_FOLLOW = 3 };
 
+/* One folder of a log that has several (log_archive.h). */
+struct log_part {
+    bool only_counts;  /* no match is shown */
+    bool is_continued; /* it continues another one, so its beginning is no news */
+    bool has_heading;  /* that was printed */
+
+    /* FOLLOW ends at this result of inspect_follow_deadline, or when the function returns true. */
+    uint64_t deadline;
+    bool (*is_superseded)(void *context);
+    void *context;
+
+    /* The results */
+    uint64_t matches;
+    dgraft_index last;
+    bool was_superseded;
+};
+
 struct log_options {
     FILE *stream;
     FILE *messages;
@@ -22,6 +39,7 @@ struct log_options {
     size_t last;                 /* show only so many of the newest matches; 0: all */
     uint64_t duration_ns;        /* for FOLLOW; 0: no limit */
     struct log_decoder *decoder; /* NULL: none */
+    struct log_part *part;       /* NULL: the path has the whole log */
     struct dgraft_fs *below;     /* the real files, if the log is read through a view (dgraft/history.h); else NULL */
 };
 

@@ -50,9 +50,9 @@ static int serve(const char *program, const struct arguments *arguments, struct 
     char why[2 * CLIENT_WHY_BYTES];
     int number = 0;
     int exit_code = EXIT_FAILURE;
-    struct http_server *server =
-        http_server_open(&arguments->http, arguments->client.key_file != NULL,
-                         (struct http_source){watch, http_watch_answer}, &exit_code, why, sizeof(why));
+    struct http_server *server = http_server_open(&arguments->http, arguments->client.key_file != NULL,
+                                                  (struct http_source){.context = watch, .answer = http_watch_answer},
+                                                  &exit_code, why, sizeof(why));
     if (server == NULL) {
         (void)fprintf(stderr, "%s: %s\n", program, why);
         return exit_code;

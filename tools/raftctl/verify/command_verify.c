@@ -2,11 +2,14 @@
 #include "commands.h"
 #include "verify_view.h"
 
+#include <archive_folders.h>
 #include <argp.h>
+#include <cli_escape.h>
 #include <cli_parse.h>
 #include <finding_report.h>
 #include <input_files.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum option_key { OPTION_JSON = 'j', OPTION_QUIET = 'q' };
 
@@ -15,8 +18,9 @@ struct arguments {
     bool json;
     char **paths; /* the arguments that are not options */
     int path_count;
-    const char *found[VERIFY_DIRECTORIES_MAX]; /* what they hold: an archive may have several directories */
+    const char *found[VERIFY_DIRECTORIES_MAX]; /* what they hold: a tar file may have several directories */
     unsigned found_count;
+    char folders[VERIFY_DIRECTORIES_MAX][ARCHIVE_PATH_BYTES]; /* for those that are folders of an archive */
 };
 
 static const struct argp_option options[] = {
@@ -25,7 +29,42 @@ static const struct argp_option options[] = {
     {0},
 };
 
-/* Returns false after an error message. */
+/* This and the next two return false after an error message. */
+static bool add_path(const char *program, struct arguments *arguments, const char *path)
+{
+    if (arguments->found_count == VERIFY_DIRECTORIES_MAX) {
+        (void)fprintf(stderr, "%s: at most %d directories; of a larger archive, name some folders\n", program,
+                      VERIFY_DIRECTORIES_MAX);
+        return false;
+    }
+    arguments->found[arguments->found_count++] = path;
+    return true;
+}
+
+/* Adds the folders with a backup, of the archive's newest cluster. */
+static bool add_archive(const char *program, struct arguments *arguments, const char *root)
+{
+    struct archive_folders folders;
+    struct dgraft_why why = {.text = "the archive has no folder with a backup"};
+    const unsigned before = arguments->found_count;
+    const bool is_read = archive_folders_read(input_fs(), root, &folders, &why) == DGRAFT_OK;
+    bool fits = true;
+    for (size_t i = 0; is_read && fits && i < folders.count; i++) {
+        if (folders.items[i].files.has_snapshot_file &&
+            folders.names[i].fingerprint == folders.names[folders.count - 1].fingerprint) {
+            char *path = arguments->folders[arguments->found_count % VERIFY_DIRECTORIES_MAX];
+            fits = add_path(program, arguments, memcpy(path, folders.items[i].path, ARCHIVE_PATH_BYTES));
+        }
+    }
+    archive_folders_free(&folders);
+
+    char escaped[2 * DGRAFT_WHY_BYTES];
+    if (fits && arguments->found_count == before) {
+        (void)fprintf(stderr, "%s: %s\n", program, cli_escape_text(why.text, escaped, sizeof escaped));
+    }
+    return fits && arguments->found_count > before;
+}
+
 static bool open_paths(const char *program, struct arguments *arguments)
 {
     for (int i = 0; i < arguments->path_count; i++) {
@@ -33,12 +72,11 @@ static bool open_paths(const char *program, struct arguments *arguments)
         if (!input_open_or_report(program, arguments->paths[i], &input)) {
             return false;
         }
-        if (input.count > VERIFY_DIRECTORIES_MAX - arguments->found_count) {
-            (void)fprintf(stderr, "%s: at most %d directories\n", program, VERIFY_DIRECTORIES_MAX);
-            return false;
-        }
         for (unsigned k = 0; k < input.count; k++) {
-            arguments->found[arguments->found_count++] = input.paths[k];
+            const bool is_archive = dgraft_archive_kind(input_fs(), input.paths[k]) == ARCHIVE_ROOT;
+            if (!(is_archive ? add_archive : add_path)(program, arguments, input.paths[k])) {
+                return false;
+            }
         }
     }
 
@@ -77,7 +115,8 @@ const struct argp command_verify_argp = {
     "and that a majority has every committed entry. Reports where logs diverge, and which node can supply entries that "
     "another has lost. Given too few for a majority, it names the one to restore if the others are lost for good. It "
     "changes nothing, and the nodes may be running. A backup among the arguments is compared with "
-    "the state that each directory had at the backup's entry."
+    "the state that each directory had at the backup's entry. An archive is compared like a backup, and also entry by "
+    "entry."
     "\v" INPUT_HELP " Exit code: 0 no findings, 1 findings, 2 misuse, an unreadable directory, directories of "
     "different clusters, or two directories of one node.\n\n"
     "Examples:\n"

@@ -156,6 +156,24 @@ static void compare_with_other(struct comparison *comparison)
     kv_free(keys);
 }
 
+/* Returns whether a backup is compared with other files. Those of an archive would be too many: each is compared with
+ * the folder before it, whose log leads to it, and only the newest with the members. */
+static bool is_compared(const struct verify_report *report, unsigned backup, unsigned other)
+{
+    const struct verify_replica *replicas = report->replicas;
+    if (replicas[backup].archive && replicas[other].archive) {
+        return other + 1 == backup;
+    }
+    if (replicas[backup].archive) {
+        return !replicas[other].backup && (backup + 1 == report->count || !replicas[backup + 1].archive);
+    }
+    if (replicas[other].archive) {
+        const dgraft_index index = replicas[backup].summary.snapshot.index;
+        return replicas[other].summary.snapshot.index <= index && index <= replicas[other].summary.last.index;
+    }
+    return !replicas[other].backup || other > backup;
+}
+
 static void compare_backup(struct verify_report *report, unsigned number)
 {
     struct comparison comparison = {.report = report, .backup = &report->replicas[number]};
@@ -171,7 +189,7 @@ static void compare_backup(struct verify_report *report, unsigned number)
         comparison.other = &report->replicas[i];
         comparison.finding =
             (struct verify_finding){.of = UINT64_C(1) << number | UINT64_C(1) << i, .first = index, .last = index};
-        if (comparison.other->backup && i <= number) {
+        if (!is_compared(report, number, i)) {
             continue;
         }
         if (loaded) {

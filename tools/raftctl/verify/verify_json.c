@@ -91,7 +91,7 @@ static void print_replica(FILE *stream, const struct verify_replica *replica)
         json_object_set_new(object, "cluster", output_text(summary->identity.cluster_name));
         json_object_set_new(object, "cluster_id", output_id(summary->identity.cluster));
         json_object_set_new(object, "store", output_id(summary->identity.store));
-        output_set_number(object, "node", summary->identity.node);
+        output_set_number(object, "node", replica->archive ? 0 : summary->identity.node);
         output_set_number(object, "group", summary->identity.group);
     }
 

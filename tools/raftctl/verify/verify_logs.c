@@ -186,7 +186,7 @@ static void cover(struct merge *merge, verify_set holders)
 {
     const struct verify_report *report = merge->report;
     holders |= merge->snapshots | merge->gone;
-    if (merge->first > report->commit || verify_decides(report, holders, 0)) {
+    if (merge->first > report->commit || verify_has_only_archives(report) || verify_decides(report, holders, 0)) {
         end(merge, &merge->covered, verify_report_covered);
         return;
     }

@@ -122,3 +122,12 @@ dgraft_node_set verify_absent(const struct verify_report *report)
     }
     return absent;
 }
+
+bool verify_has_only_archives(const struct verify_report *report)
+{
+    unsigned i = 0;
+    while (i < report->count && report->replicas[i].archive) {
+        i++;
+    }
+    return i == report->count;
+}

@@ -42,6 +42,8 @@ char *verify_names(const struct verify_report *report, verify_set set, char *tex
             const char *noun = replica->backup ? "backup " : "directory ";
             if (node) {
                 noun = "node ";
+            } else if (replica->archive) {
+                noun = "archive folder ";
             }
             const int wrote = snprintf(text + used, text_bytes - used, "%s%s%u", used == 0 ? "" : ", ",
                                        node && after_node ? "" : noun, node ? replica->summary.identity.node : i + 1);
@@ -74,7 +76,8 @@ static enum dgraft_status open_one(struct verify_replica *replica, struct dgraft
 static enum dgraft_status judge_files(struct verify_replica *replica, struct dgraft_fs *fs, struct dgraft_why *why)
 {
     const enum dgraft_status status = finding_judge(fs, replica->path, &replica->verdict, why);
-    replica->backup = replica->verdict.is_file;
+    replica->archive = replica->verdict.summary.term == DGRAFT_ARCHIVE_TERM;
+    replica->backup = replica->verdict.is_file || replica->archive;
     return status != DGRAFT_OK || !replica->verdict.is_newer
                ? status
                : dgraft_why_set(why, DGRAFT_STATUS_TOO_NEW,

@@ -17,7 +17,8 @@ struct verify_replica {
     char snapshot_path[1024];      /* "": none */
     struct dgraft_verdict verdict; /* from an earlier reading than `summary` */
     uint64_t origin;               /* fingerprint of the state that it was restored with; 0: none */
-    bool backup;                   /* a snapshot file, which stands for no node */
+    bool backup;                   /* a snapshot file or a folder of an archive, which stand for no node */
+    bool archive;                  /* such a folder */
     bool counts;                   /* its node is a member, and this is the member's disk */
 };
 
@@ -109,6 +110,9 @@ char *verify_names(const struct verify_report *report, verify_set set, char *tex
 /* Returns whether a set of directories is a majority, possibly together with those of nodes whose directories were not
  * given (`absent` ids). */
 bool verify_decides(const struct verify_report *report, verify_set set, dgraft_node_set absent);
+
+/* Returns whether all directories are folders of an archive, which are not meant to be a majority. */
+bool verify_has_only_archives(const struct verify_report *report);
 
 /* Returns the members whose directories were not given. */
 dgraft_node_set verify_absent(const struct verify_report *report);

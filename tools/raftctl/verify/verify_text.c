@@ -37,9 +37,21 @@ static const char *state_of(const struct verify_replica *replica)
         return "damaged";
     }
     if (replica->backup) {
-        return "backup";
+        return replica->archive ? "archive" : "backup";
     }
     return replica->summary.running ? "running" : "healthy";
+}
+
+/* A folder of an archive has no node, so its place among the arguments stands for it. Returns `text`. */
+static const char *label_of(const struct verify_report *report, unsigned number, char *text, size_t text_bytes)
+{
+    const struct verify_replica *replica = &report->replicas[number];
+    if (replica->archive) {
+        (void)snprintf(text, text_bytes, "#%u", number + 1);
+    } else {
+        (void)snprintf(text, text_bytes, "%u", replica->summary.identity.node);
+    }
+    return text;
 }
 
 static void print_table(const struct verify_report *report, FILE *stream)
@@ -55,13 +67,13 @@ static void print_table(const struct verify_report *report, FILE *stream)
     (void)fprintf(stream, "  node        first         last     term       commit     snapshot  state\n");
     for (unsigned i = 0; i < report->count; i++) {
         const struct dgraft_inspect_summary *summary = &report->replicas[i].summary;
-        (void)fprintf(stream, "  %4u %12" PRIu64 " %12" PRIu64 " %8" PRIu64 " %12" PRIu64 " %12" PRIu64 "  %s\n",
-                      summary->identity.node, summary->first.index, summary->last.index, summary->last.term,
-                      summary->commit, summary->snapshot.index, state_of(&report->replicas[i]));
+        (void)fprintf(stream, "  %4s %12" PRIu64 " %12" PRIu64 " %8" PRIu64 " %12" PRIu64 " %12" PRIu64 "  %s\n",
+                      label_of(report, i, name, sizeof(name)), summary->first.index, summary->last.index,
+                      summary->last.term, summary->commit, summary->snapshot.index, state_of(&report->replicas[i]));
     }
 
     for (unsigned i = 0; i < report->count; i++) {
-        (void)fprintf(stream, "  %4u = %s\n", report->replicas[i].summary.identity.node,
+        (void)fprintf(stream, "  %4s = %s\n", label_of(report, i, name, sizeof(name)),
                       cli_escape_text(report->replicas[i].path, escaped, sizeof(escaped)));
     }
     (void)fputs("\n", stream);

@@ -25,7 +25,9 @@ char *verify_verdict(const struct verify_report *report, enum verify_result resu
         (void)snprintf(text, text_bytes,
                        "sound: %u director%s, %" PRIu64 " entries compared, commit at least %" PRIu64 "%s",
                        report->count, report->count == 1 ? "y" : "ies", report->compared, report->commit,
-                       report->notes == 0 ? ", on a majority; nothing to do" : "; see the notes");
+                       report->notes != 0                 ? "; see the notes"
+                       : verify_has_only_archives(report) ? "; nothing to do"
+                                                          : ", on a majority; nothing to do");
         break;
     case VERIFY_FINDINGS:
         (void)snprintf(text, text_bytes,

@@ -8,6 +8,7 @@
 #include "sql_target.h"
 #include "sql_wal_check.h"
 
+#include <archive_files.h>
 #include <dgraft/restore.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -101,7 +102,7 @@ static void print_point(const struct conversion *job, const struct dgraft_replic
     }
 }
 
-/* The source may be a backup, a stub file, its directory, or the replica's directory in that. */
+/* The source may be an archive, a backup, a stub file, its directory, or the replica's directory in that. */
 static struct dgraft_replica_source source_of(const struct conversion *job, char path[PATH_MAX])
 {
     struct dgraft_replica_source source = job->arguments->source;
@@ -313,6 +314,10 @@ static bool restore_newest(struct conversion *job, const struct dgraft_replica_s
     const struct sql_counter counter = sql_sibling_counter(directory, SQL_DATA_NAME);
     const uint32_t in_file = counter.is_damaged ? 0 : counter.value;
 
+    if (dgraft_archive_kind(dgraft_fs_posix(), source->path) != ARCHIVE_NONE) {
+        return run_restore(job, source); /* it has no database file, and is exact or refused */
+    }
+
     sql_rescue_log_findings(source->path);
     bool done = run_restore(job, source);
 
@@ -422,7 +427,7 @@ static bool export_plain(struct conversion *job)
     source.accept_loss = source.accept_loss || job->arguments->local;
     const bool asks_member = !wants_files && sql_member_is_locked(sql_member_directory(job->from, directory));
     if (asks_member ? fetch_from_member(job) : restore_newest(job, &source)) {
-        if (has_limit) {
+        if (has_limit || job->loaded.summary.term == DGRAFT_ARCHIVE_TERM) {
             print_point(job, &source);
         }
         return publish_plain(job);

@@ -1,0 +1,26 @@
+/* Gives the feed its requests, and what it must know about this node (driver_top.h). */
+#include "driver_top.h"
+
+static struct feed_facts gather_facts(const struct dgraft_driver *driver)
+{
+    const struct dgraft_membership *members = dgraft_core_membership(driver->core);
+    return (struct feed_facts){.leadership = dgraft_driver_leadership(driver),
+                               .fingerprint = dgraft_driver_fingerprint(driver),
+                               .members = members->voters | members->outgoing | members->learners};
+}
+
+void dgraft_driver_take_log_request(struct dgraft_driver *driver, const struct dgraft_request *request,
+                                    const char *program)
+{
+    const struct feed_facts facts = gather_facts(driver);
+    dgraft_snapshotter_note_archiver(&driver->snapshotter); /* a follower may be the next leader */
+    dgraft_feed_take_request(&driver->feed, &facts, request, program);
+}
+
+void dgraft_driver_serve_feed(struct dgraft_driver *driver)
+{
+    if (dgraft_feed_wake_at(&driver->feed) <= driver->base.now_ns) {
+        const struct feed_facts facts = gather_facts(driver);
+        dgraft_feed_serve(&driver->feed, &facts);
+    }
+}

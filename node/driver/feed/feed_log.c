@@ -1,0 +1,83 @@
+/* Writes the answers to LOG (feed_protocol.h). */
+#include "feed.h"
+
+#include <stdio.h>
+
+static void encode_head(const struct feed *feed, const struct feed_facts *facts, dgraft_index through, uint8_t *out)
+{
+    dgraft_put_u64(out, facts->fingerprint);
+    dgraft_put_u64(out + 8, through);
+    dgraft_put_u64(out + 16, feed->applier->applied);
+}
+
+void dgraft_feed_answer_present(struct feed *feed, const struct feed_facts *facts, const struct feed_waiter *waiter)
+{
+    const dgraft_index applied = feed->applier->applied;
+    struct feed_present present = {.term = dgraft_log_term_at(feed->log, applied),
+                                   .log_time_ns = feed->applier->sessions.log_time_ns,
+                                   .identity = feed->base->identity};
+    if (present.term == 0) {
+        reply_text(waiter->reply, DGRAFT_CLIENT_BUSY, ""); /* the disk cannot be read at the moment */
+        return;
+    }
+
+    if (feed->log->cache.end == applied + 1) {
+        present.quiet_until_ns = dgraft_log_time_now_ns(feed->log);
+    }
+    present.identity.node = DGRAFT_NODE_ID_MAX;
+    while (dgraft_node_set_has(facts->members, present.identity.node)) {
+        present.identity.node--;
+    }
+    (void)snprintf(present.program, sizeof present.program, "%s", waiter->program);
+
+    uint8_t answer[FEED_ANSWER_BYTES + FEED_PRESENT_BYTES];
+    encode_head(feed, facts, applied, answer);
+    dgraft_feed_present_encode(&present, answer + FEED_ANSWER_BYTES);
+    reply_bytes(waiter->reply, DGRAFT_CLIENT_OK, answer, sizeof answer);
+}
+
+/* Answers a request whose entries cannot be read. Damage is repaired as if a follower had needed them. */
+static void refuse_records(struct feed *feed, struct reply reply, enum dgraft_status status,
+                           const struct dgraft_why *why)
+{
+    if (status == DGRAFT_STATUS_GONE) {
+        dgraft_feed_refuse(reply, CALLER_GAP, "the leader no longer has the next entry");
+        return;
+    }
+
+    if (status == DGRAFT_STATUS_DAMAGED) {
+        dgraft_health_notice_damage(feed->base, why);
+    }
+    reply_text(reply, DGRAFT_CLIENT_BUSY, "");
+}
+
+void dgraft_feed_answer_records(struct feed *feed, const struct feed_facts *facts, const struct feed_waiter *waiter)
+{
+    const struct feed_request *asked = &waiter->asked;
+    const struct health *health = &feed->base->health;
+    if (health->poisoned || health->damage.reported ||
+        !dgraft_bytes_reserve(&feed->page, FEED_ANSWER_BYTES + asked->size)) {
+        reply_text(waiter->reply, DGRAFT_CLIENT_BUSY, "");
+        return;
+    }
+
+    struct log_read read;
+    struct dgraft_why why;
+    const dgraft_index first = asked->after + 1;
+    const dgraft_index last = asked->offset != 0 ? first : dgraft_feed_readable(feed);
+    const enum dgraft_status status = dgraft_log_read(feed->log, first, last, asked->size, &feed->records, &read, &why);
+    if (status != DGRAFT_OK) {
+        refuse_records(feed, waiter->reply, status, &why);
+        return;
+    }
+    if (asked->offset >= read.bytes) {
+        dgraft_feed_refuse(waiter->reply, CALLER_REJECTED, "the offset is beyond the end of that record");
+        return;
+    }
+
+    const size_t size = dgraft_min_size(read.bytes - asked->offset, asked->size);
+    const bool is_whole = asked->offset + size == read.bytes;
+    encode_head(feed, facts, asked->after + (is_whole ? read.count : 0), feed->page.bytes);
+    memcpy(feed->page.bytes + FEED_ANSWER_BYTES, feed->records.bytes + asked->offset, size);
+    reply_bytes(waiter->reply, DGRAFT_CLIENT_OK, feed->page.bytes, FEED_ANSWER_BYTES + size);
+}

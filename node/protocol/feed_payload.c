@@ -1,0 +1,68 @@
+/* Encodes and decodes the payloads of feed_protocol.h. */
+#include "feed_protocol.h"
+
+#define NAME_BYTES 64u
+
+enum { AT_CLUSTER = 24, AT_NODE = 32, AT_GROUP = 36, AT_CLUSTER_NAME = 40, AT_PROGRAM = AT_CLUSTER_NAME + NAME_BYTES };
+
+_Static_assert(AT_PROGRAM + DGRAFT_PROGRAM_NAME_BYTES == FEED_PRESENT_BYTES, "the program's name is the last field");
+
+void dgraft_feed_request_encode(const struct feed_request *request, uint8_t out[FEED_LOG_REQUEST_BYTES])
+{
+    dgraft_put_u64(out, request->fingerprint);
+    dgraft_put_u64(out + 8, request->after);
+    dgraft_put_u32(out + 16, request->offset);
+    dgraft_put_u32(out + 20, request->size);
+}
+
+bool dgraft_feed_request_decode(const uint8_t *bytes, size_t size, struct feed_request *out)
+{
+    if (size != FEED_LOG_REQUEST_BYTES) {
+        return false;
+    }
+
+    *out = (struct feed_request){.fingerprint = dgraft_get_u64(bytes),
+                                 .after = dgraft_get_u64(bytes + 8),
+                                 .offset = dgraft_get_u32(bytes + 16),
+                                 .size = dgraft_get_u32(bytes + 20)};
+    return out->size >= FEED_PAGE_BYTES_MIN && out->size <= FEED_PAGE_BYTES_MAX;
+}
+
+void dgraft_feed_present_encode(const struct feed_present *present, uint8_t out[FEED_PRESENT_BYTES])
+{
+    const struct dgraft_identity *identity = &present->identity;
+    memset(out, 0, FEED_PRESENT_BYTES);
+    dgraft_put_u64(out, present->term);
+    dgraft_put_u64(out + 8, present->log_time_ns);
+    dgraft_put_u64(out + 16, present->quiet_until_ns);
+    dgraft_put_u64(out + AT_CLUSTER, identity->cluster);
+    dgraft_put_u32(out + AT_NODE, identity->node);
+    dgraft_put_u32(out + AT_GROUP, identity->group);
+    memcpy(out + AT_CLUSTER_NAME, identity->cluster_name, strnlen(identity->cluster_name, NAME_BYTES - 1));
+    memcpy(out + AT_PROGRAM, present->program, strnlen(present->program, NAME_BYTES - 1));
+}
+
+/* `out` must be all zero. Returns false if the name has no end. */
+static bool decode_name(const uint8_t *bytes, char out[NAME_BYTES])
+{
+    const size_t length = strnlen((const char *)bytes, NAME_BYTES);
+    memcpy(out, bytes, length);
+    return length < NAME_BYTES;
+}
+
+bool dgraft_feed_present_decode(const uint8_t *bytes, size_t size, struct feed_present *out)
+{
+    if (size != FEED_PRESENT_BYTES) {
+        return false;
+    }
+
+    *out = (struct feed_present){.term = dgraft_get_u64(bytes),
+                                 .log_time_ns = dgraft_get_u64(bytes + 8),
+                                 .quiet_until_ns = dgraft_get_u64(bytes + 16),
+                                 .identity = {.cluster = dgraft_get_u64(bytes + AT_CLUSTER),
+                                              .node = dgraft_get_u32(bytes + AT_NODE),
+                                              .group = dgraft_get_u32(bytes + AT_GROUP)}};
+    return out->term != 0 && dgraft_node_set_of(out->identity.node) != 0 &&
+           decode_name(bytes + AT_CLUSTER_NAME, out->identity.cluster_name) &&
+           decode_name(bytes + AT_PROGRAM, out->program);
+}

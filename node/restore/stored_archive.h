@@ -1,0 +1,49 @@
+/* Chooses the folder of an archive that has a wanted state, and judges what was loaded from it (archive_files.h).
+ *
+ * A state from an archive is exact or refused: no option lets it cross a hole or a gap. Each refusal names a point that
+ * can be restored. */
+#ifndef DGRAFT_NODE_STORED_ARCHIVE_H
+#define DGRAFT_NODE_STORED_ARCHIVE_H
+
+#include "archive_files.h"
+
+#include <dgraft/stored_state.h>
+
+/* A folder, and the points that it can give if it is complete. */
+struct stored_folder {
+    char path[ARCHIVE_PATH_BYTES];
+    struct archive_folder files;
+    struct dgraft_log_point first; /* its backup */
+    struct dgraft_log_point last;  /* before its first hole */
+};
+
+/* Reads a folder; with `name` NULL, the one at `root` itself. Returns as dgraft_archive_read_folder. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_stored_read_folder(struct dgraft_fs *fs, const char *root, const char *name,
+                                                             struct stored_folder *folder, struct dgraft_why *why);
+
+/* If the source's `path` is an archive, replaces it by `path`, to which it writes the newest folder that has the wanted
+ * point. Returns OK, also for any other source; NOT_FOUND if no folder has that point; FOREIGN if two clusters do. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_stored_choose_folder(struct dgraft_fs *fs,
+                                                               struct dgraft_stored_source *source,
+                                                               char path[ARCHIVE_PATH_BYTES], struct dgraft_why *why);
+
+/* For stored_state.c: these come before and after a load from a folder. The second takes the result of the load. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_stored_admit_folder(const struct stored_folder *folder,
+                                                              const struct dgraft_stored_source *source,
+                                                              struct dgraft_why *why);
+DGRAFT_MUST_USE enum dgraft_status
+dgraft_stored_judge_folder(const struct stored_folder *folder, const struct dgraft_stored_source *source,
+                           enum dgraft_status status, struct dgraft_stored_state *state, struct dgraft_why *why);
+
+/* Raises the state's `end` to that of the folders beside this one, so that a restore skips their indexes, too. Sets
+ * `running` in its summary if the archiver runs. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_stored_see_archive(struct dgraft_fs *fs, const char *folder,
+                                                             struct dgraft_stored_state *state, struct dgraft_why *why);
+
+/* Returns the log time in a snapshot's file; 0: it cannot be read. */
+uint64_t dgraft_stored_snapshot_time(struct dgraft_fs *fs, const char *path, const struct dgraft_snapshot *snapshot);
+
+/* Appends the limit that restores this entry, in the reader's words. */
+void dgraft_stored_advise_limit(dgraft_index index, struct dgraft_why *why);
+
+#endif

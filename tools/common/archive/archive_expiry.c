@@ -1,0 +1,172 @@
+/* Deletes the folders that the keeping time no longer needs (archiver.h).
+ *
+ * A folder expires when its last piece is older than that time, by the archive's own clock, so a jump of the time of
+ * day shortens nothing. A folder with a backup is deleted only if a *successor* of its cluster is intact: the oldest
+ * complete one that stays. */
+#include "archiver.h"
+#include "min_max.h"
+
+#include <errno.h>
+#include <file_names.h>
+#include <stdlib.h>
+#include <stored_archive.h>
+
+#define LOOK_AGAIN_NS (3600 * NS_PER_S) /* after a failure, or if nothing is about to expire */
+
+struct sweep {
+    struct archiver *archiver;
+    struct dgraft_fs *fs;
+    struct archive_list list;
+    struct stored_folder *folders; /* one for each name */
+    struct archive_tip tip;
+    uint64_t run_ns;
+    const struct stored_folder *verified; /* the successor that was read last, and whether it is intact */
+    bool is_intact;
+};
+
+static bool has_expired(const struct sweep *sweep, size_t place)
+{
+    const bool is_in_use =
+        place + 1 == sweep->list.count || sweep->list.names[place].time_s >= sweep->tip.in_use_from_s;
+    const uint64_t age_ns = dgraft_sub_or_zero(sweep->run_ns, sweep->folders[place].files.last.run_ns);
+    return !is_in_use && age_ns >= sweep->archiver->options.keep_ns;
+}
+
+/* Returns the oldest complete folder after this one that has not expired, or else the newest; NULL: there is none. */
+static const struct stored_folder *find_successor(const struct sweep *sweep, size_t place)
+{
+    const struct stored_folder *successor = NULL;
+    for (size_t i = place + 1; i < sweep->list.count; i++) {
+        if (sweep->list.names[i].fingerprint == sweep->list.names[place].fingerprint &&
+            archive_folder_is_complete(&sweep->folders[i].files)) {
+            successor = &sweep->folders[i];
+            if (!has_expired(sweep, i)) {
+                break;
+            }
+        }
+    }
+    return successor;
+}
+
+static bool verify_successor(struct sweep *sweep, const struct stored_folder *folder)
+{
+    if (sweep->verified == folder) {
+        return sweep->is_intact;
+    }
+
+    struct archive_view view;
+    struct dgraft_inspect_summary summary;
+    const struct dgraft_inspect_visitor silent = {.context = NULL};
+    struct dgraft_fs *fs = dgraft_archive_view(&view, sweep->fs, folder->files.newest);
+    sweep->verified = folder;
+    sweep->is_intact = dgraft_inspect(fs, folder->path, &silent, &summary, NULL) == DGRAFT_OK && summary.damages == 0 &&
+                       summary.snapshot.index != 0 && !archive_folder_has_hole(&folder->files);
+    if (!sweep->is_intact) {
+        archiver_log(sweep->archiver, DGRAFT_LOG_ERROR,
+                     "%s is damaged, so the folders before it are kept; `raftctl inspect` says more", folder->path);
+    }
+    return sweep->is_intact;
+}
+
+struct removal {
+    struct dgraft_fs *fs;
+    const char *folder;
+    bool (*is_chosen)(const char *name);
+};
+
+static int remove_file(void *context, const char *name)
+{
+    const struct removal *removal = context;
+    char path[ARCHIVE_PATH_BYTES];
+    if (!removal->is_chosen(name)) {
+        return 0;
+    }
+
+    const int error = removal->fs->ops->unlink(removal->fs, dgraft_archive_path(removal->folder, name, path));
+    return error == -ENOENT ? 0 : error;
+}
+
+static bool is_folder_file(const char *name)
+{
+    return dgraft_name_is_reserved(name[0] == '.' ? name + 1 : name);
+}
+
+/* The backup goes first, so that readers never take the rest for a folder that has lost pieces. */
+static int remove_folder(const struct node_system *system, const char *folder)
+{
+    struct dgraft_fs *fs = system->fs;
+    int error = fs->ops->list(fs, folder, remove_file, &(struct removal){fs, folder, dgraft_name_resembles_snapshot});
+    if (error == 0) {
+        error = fs->ops->sync_directory(fs, folder);
+    }
+    if (error == 0) {
+        error = fs->ops->list(fs, folder, remove_file, &(struct removal){fs, folder, is_folder_file});
+    }
+    return error == 0 ? system->remove_directory(system->context, folder) : error;
+}
+
+/* Returns whether the folder can no longer be restored. */
+static bool expire_folder(struct sweep *sweep, size_t place)
+{
+    const struct stored_folder *folder = &sweep->folders[place];
+    const struct stored_folder *successor = find_successor(sweep, place);
+    if (!has_expired(sweep, place) ||
+        (folder->files.has_snapshot_file && (successor == NULL || !verify_successor(sweep, successor)))) {
+        return false;
+    }
+
+    const int error = remove_folder(sweep->archiver->options.system, folder->path);
+    if (error != 0) {
+        archiver_log(sweep->archiver, DGRAFT_LOG_ERROR, "cannot delete %s: %s", folder->path, strerror(-error));
+    } else {
+        archiver_log(sweep->archiver, DGRAFT_LOG_INFO, "has deleted folder %s", sweep->list.names[place].text);
+    }
+    return true;
+}
+
+static enum dgraft_status read_folders(struct sweep *sweep, struct dgraft_why *why)
+{
+    const char *root = sweep->archiver->options.root;
+    enum dgraft_status status = dgraft_archive_list(sweep->fs, root, &sweep->list, why);
+    if (status == DGRAFT_OK && (sweep->folders = calloc(sweep->list.count + 1, sizeof *sweep->folders)) == NULL) {
+        status = dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
+    }
+
+    for (size_t i = 0; status == DGRAFT_OK && i < sweep->list.count; i++) {
+        status = dgraft_stored_read_folder(sweep->fs, root, sweep->list.names[i].text, &sweep->folders[i], why);
+    }
+    return status;
+}
+
+struct archive_expiry archive_expire(struct archiver *archiver)
+{
+    const struct archiver_options *options = &archiver->options;
+    struct sweep sweep = {.archiver = archiver, .fs = options->system->fs, .tip = archiver_tip(archiver)};
+    const dgraft_time_ns now_ns = archiver_clock_ns(archiver);
+    struct archive_expiry expiry = {.next_at_ns = now_ns + dgraft_min(LOOK_AGAIN_NS, options->keep_ns)};
+    struct dgraft_why why;
+    sweep.run_ns = now_ns + sweep.tip.run_offset_ns;
+    if (read_folders(&sweep, &why) != DGRAFT_OK) {
+        archiver_log(archiver, DGRAFT_LOG_ERROR, "cannot look for old folders: %s", why.text);
+        sweep.list.count = 0;
+    }
+
+    for (size_t i = 0; i < sweep.list.count; i++) {
+        const struct stored_folder *folder = &sweep.folders[i];
+        if (expire_folder(&sweep, i)) {
+            continue;
+        }
+        if (expiry.oldest_ns == 0 && archive_folder_is_complete(&folder->files)) {
+            expiry.oldest_ns = folder->first.log_time_ns;
+        }
+
+        const uint64_t expires_ns = folder->files.last.run_ns + options->keep_ns;
+        if (expires_ns > sweep.run_ns) {
+            expiry.next_at_ns = dgraft_min(expiry.next_at_ns, now_ns + (expires_ns - sweep.run_ns));
+        }
+    }
+
+    free(sweep.folders);
+    free(sweep.list.names);
+    return expiry;
+}

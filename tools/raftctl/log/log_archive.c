@@ -1,0 +1,231 @@
+/* Shows an archive folder by folder (log_archive.h). An entry that two folders have is taken from the older one, whose
+ * backup precedes it and so gives its status. */
+#include "log_archive.h"
+
+#include "log_print.h"
+#include "min_max.h"
+
+#include <archive_folders.h>
+#include <inspect_follow.h>
+#include <inttypes.h>
+#include <stdlib.h>
+
+struct archive_show {
+    const struct log_options *options;
+    struct dgraft_fs *fs;
+    const char *root;
+    struct archive_folders folders; /* those with a piece */
+    uint64_t matches;
+    bool good;
+};
+
+static bool read_folders(struct archive_show *show)
+{
+    struct archive_folders *folders = &show->folders;
+    struct dgraft_why why;
+    archive_folders_free(folders);
+    if (archive_folders_read(show->fs, show->root, folders, &why) != DGRAFT_OK) {
+        log_print_message(show->options, "", "%s", why.text);
+        return false;
+    }
+
+    size_t kept = 0;
+    for (size_t i = 0; i < folders->count; i++) {
+        if (folders->items[i].files.newest != 0) {
+            folders->items[kept] = folders->items[i];
+            folders->names[kept++] = folders->names[i];
+        }
+    }
+    folders->count = kept;
+    if (kept == 0) {
+        log_print_message(show->options, show->root, "the archive has no piece of the log");
+    }
+    return kept > 0;
+}
+
+/* Returns the last entry of a folder that the one before it has; 0: none. After a hole, that one shows all it has. */
+static dgraft_index shown_before(const struct archive_show *show, size_t place)
+{
+    const struct archive_name *name = &show->folders.names[place];
+    return place > 0 && name[-1].fingerprint == name->fingerprint ? show->folders.items[place - 1].last.position.index
+                                                                  : 0;
+}
+
+static bool may_match(const struct archive_show *show, size_t place)
+{
+    const struct log_filter *filter = &show->options->filter;
+    const struct stored_folder *folder = &show->folders.items[place];
+    const bool ends_before = folder->last.position.index < filter->from ||
+                             (folder->last.log_time_ns != 0 && folder->last.log_time_ns < filter->since_ns);
+    const bool begins_after =
+        show->folders.names[place].begin >= filter->to || (place > 0 && folder[-1].last.log_time_ns > filter->until_ns);
+    return !begins_after && (!ends_before || archive_folder_has_hole(&folder->files));
+}
+
+/* Shows or counts the matches in a folder. Returns their number. */
+static uint64_t read_part(struct archive_show *show, size_t place, struct log_options options, struct log_part part)
+{
+    const struct stored_folder *folder = &show->folders.items[place];
+    struct archive_view view;
+    options.part = &part;
+    options.filter.from = dgraft_max(options.filter.from, shown_before(show, place) + 1);
+    if (options.filter.from > options.filter.to || !may_match(show, place)) {
+        return 0;
+    }
+
+    const bool good = log_show(&options, dgraft_archive_view(&view, show->fs, folder->files.newest), folder->path);
+    show->good = show->good && good;
+    return part.matches;
+}
+
+static uint64_t count_part(struct archive_show *show, size_t place)
+{
+    struct log_options options = *show->options;
+    options.mode = LOG_MODE_ENTRIES;
+    options.last = 0;
+    return read_part(show, place, options, (struct log_part){.only_counts = true});
+}
+
+static void report_gap(struct archive_show *show, size_t place, dgraft_index before)
+{
+    const struct archive_name *name = &show->folders.names[place];
+    const struct log_filter *filter = &show->options->filter;
+    if (name[-1].fingerprint != name->fingerprint) {
+        log_print_message(show->options, show->root, "another cluster begins with folder %s", name->text);
+    } else if (name->begin > before && name->begin >= filter->from && before < filter->to) {
+        log_print_message(show->options, show->root, "entries %" PRIu64 " to %" PRIu64 " are missing", before + 1,
+                          name->begin);
+        show->good = false;
+    }
+}
+
+/* Shows the folders before `end`. `last` limits the matches, as --last does; UINT64_MAX: it does not. */
+static void show_folders(struct archive_show *show, size_t end, uint64_t last)
+{
+    struct log_options options = *show->options;
+    size_t first = last == UINT64_MAX ? 0 : end;
+    options.last = 0;
+    while (first > 0 && options.last == 0) {
+        const uint64_t count = count_part(show, --first);
+        if (count >= last) {
+            options.last = (size_t)last;
+        }
+        last -= dgraft_min(count, last);
+    }
+
+    options.mode = options.mode == LOG_MODE_FOLLOW ? LOG_MODE_ENTRIES : options.mode;
+    for (size_t place = first; place < end; place++) {
+        const struct stored_folder *folder = &show->folders.items[place];
+        if (place > first && may_match(show, place) &&
+            (folder->first.log_time_ns == 0 || folder->first.log_time_ns >= options.filter.since_ns)) {
+            report_gap(show, place, shown_before(show, place));
+        }
+        const struct log_part part = {.is_continued = place > 0, .has_heading = show->matches > 0};
+        show->matches += read_part(show, place, options, part);
+        options.last = 0;
+    }
+}
+
+/* Exactly one entry may match. */
+static void show_raw(struct archive_show *show)
+{
+    size_t found = show->folders.count - 1;
+    unsigned folders = 0;
+    for (size_t place = show->folders.count; place-- > 0 && (show->options->last != 1 || folders == 0);) {
+        if (count_part(show, place) > 0 && folders++ == 0) {
+            found = place;
+        }
+    }
+
+    if (folders > 1) {
+        log_print_message(show->options, show->root,
+                          "--raw wants one entry, but several match; add --index or --last 1");
+    }
+    show->matches =
+        folders == 1 ? read_part(show, found, *show->options, (struct log_part){.is_continued = true}) : folders;
+    show->good = show->good && folders == 1;
+}
+
+static bool has_newer_folder(void *context)
+{
+    const struct archive_show *show = context;
+    struct archive_list list;
+    struct archive_folder newest = {.newest = 0};
+    char path[ARCHIVE_PATH_BYTES];
+    if (dgraft_archive_list(show->fs, show->root, &list, NULL) == DGRAFT_OK && list.count > 0 &&
+        list.names[list.count - 1].time_s > show->folders.names[show->folders.count - 1].time_s) {
+        (void)!dgraft_archive_read_folder(
+            show->fs, dgraft_archive_path(show->root, list.names[list.count - 1].text, path), &newest, NULL);
+    }
+    free(list.names);
+    return newest.last.sequence != 0;
+}
+
+/* Returns the place of the folder that follows the one with this time in its name. */
+static size_t find_next(const struct archive_folders *folders, uint64_t time_s)
+{
+    size_t place = 0;
+    while (place + 1 < folders->count && folders->names[place].time_s <= time_s) {
+        place++;
+    }
+    return place;
+}
+
+static void follow_folders(struct archive_show *show)
+{
+    struct log_options options = *show->options;
+    size_t place = show->folders.count - 1;
+    const uint64_t newest = options.last != 0 ? count_part(show, place) : 0;
+    if (!options.only_new && (options.last == 0 || newest < options.last)) {
+        show_folders(show, place, options.last != 0 ? options.last - newest : UINT64_MAX);
+        options.last = 0;
+    }
+
+    struct log_part part = {.is_continued = place > 0,
+                            .has_heading = show->matches > 0,
+                            .deadline = inspect_follow_deadline(options.duration_ns),
+                            .is_superseded = has_newer_folder,
+                            .context = show,
+                            .last = shown_before(show, place)};
+    options.part = &part;
+    for (;;) {
+        const struct archive_name name = show->folders.names[place];
+        options.filter.from = dgraft_max(show->options->filter.from, part.last + 1);
+        show->good = log_show(&options, show->fs, show->folders.items[place].path) && show->good;
+        if (!part.was_superseded || !read_folders(show)) {
+            return;
+        }
+
+        place = find_next(&show->folders, name.time_s);
+        if (place > 0) {
+            report_gap(show, place, part.last);
+        }
+        part.last = show->folders.names[place].fingerprint == name.fingerprint ? part.last : 0;
+        part.is_continued = part.has_heading = true;
+        options.only_new = part.was_superseded = false;
+        options.last = 0;
+    }
+}
+
+bool log_show_archive(const struct log_options *options, struct dgraft_fs *fs, const char *root)
+{
+    struct archive_show show = {.options = options, .fs = fs, .root = root, .good = true};
+    if (!read_folders(&show)) {
+        show.good = false;
+    } else if (options->mode == LOG_MODE_FOLLOW) {
+        follow_folders(&show);
+    } else if (options->mode == LOG_MODE_RAW) {
+        show_raw(&show);
+    } else {
+        show_folders(&show, show.folders.count, options->last != 0 ? options->last : UINT64_MAX);
+    }
+
+    const bool lists = options->mode == LOG_MODE_ENTRIES || options->mode == LOG_MODE_RAW;
+    if (lists && show.matches == 0 && show.folders.count > 0) {
+        log_print_message(options, root, "no entry matches; the archive has entries %" PRIu64 " to %" PRIu64,
+                          show.folders.names[0].begin + 1,
+                          show.folders.items[show.folders.count - 1].last.position.index);
+    }
+    archive_folders_free(&show.folders);
+    return show.good;
+}
