@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2016 # the commands in quotes are for other shells
 # Follows the manual's recipes on the machines a, b, c and d: a cluster is made, changes its key, its members and a disk,
-# and is restored in three ways. The first line of a block says where it runs, as in "# on b and c, for raftd". A block
+# and is restored in four ways. The first line of a block says where it runs, as in "# on b and c, for raftd". A block
 # without such a line runs on a.
 #
 # The script that sources this defines `on MACHINE COMMANDS`, which runs commands in that machine's home directory, and
@@ -11,7 +11,7 @@ type_on() {
     on "$1" '[ ! -e .shell ] || . ./.shell
 '"$2"'
 [ $? -eq 0 ]
-{ declare -p n members dir unit before DGRAFT_SERVERS DGRAFT_KEY; declare -f install_keys; } >.shell 2>/dev/null || true'
+{ declare -p n members dir unit archive before DGRAFT_SERVERS DGRAFT_KEY; declare -f install_keys; } >.shell 2>/dev/null || true'
 }
 
 # run_block PROGRAM BLOCK
@@ -46,20 +46,40 @@ note_move() {
     done
 }
 
-# make_mistake PROGRAM: what backup.md assumes for "Undo a mistake". The snapshot makes its recipes need the backup.
-make_mistake() {
-    local mistake='raftctl submit add'
-    [ "$1" != raftd ] || mistake='raftctl delete greeting'
-    type_on a "raftctl backup nightly.backup && $mistake && raftctl status --wait && raftctl snapshot"
+# await_archive: waits until the archive has the log's last entry, as it has by the time a person goes on.
+await_archive() {
+    type_on a 'last_of() { raftctl inspect --json "$1" | sed -n "\$s/.*\"last\": *\([0-9]*\).*/\1/p"; }
+raftctl status --wait && last=$(last_of $dir)
+for try in {1..600}; do
+    if [ "$(last_of $archive)" -ge "$last" ]; then break; fi 2>/dev/null
+    sleep 0.2
+done
+[ $try -lt 600 ]'
 }
 
-# follow_page FILE PROGRAM
-follow_page() {
-    local undo='^## Undo a mistake$'
-    run_blocks "$2" < <(sed "/$undo/Q" "$1")
-    grep -q "$undo" "$1" || return 0
-    make_mistake "$2"
-    run_blocks "$2" < <(sed -n "/$undo/,\$p" "$1")
+# lose_site: deletes all that the members and the archiver have stored.
+lose_site() {
+    local machine
+    type_on a 'systemctl stop dgraft-archive@n$n && rm -r $archive'
+    for machine in a b c; do type_on $machine 'systemctl stop $unit && rm -r $dir'; done
+}
+
+# follow_backup FILE PROGRAM: also does what backup.md assumes, or says only in words.
+follow_backup() {
+    local mistake='raftctl submit add' keep='/^## Keep an archive/,/^### Copy it/p'
+    [ "$2" != raftd ] || mistake='raftctl delete greeting'
+    type_on a 'rclone config create bucket alias remote="$PWD/bucket"'
+    run_blocks "$2" < <(sed -n "$keep" "$1")
+    await_archive
+    run_blocks "$2" < <(sed -n '/^### Copy it/,/^## Recover a lost site/p' "$1")
+    type_on a '[ -n "$(ls bucket/dgraft)" ] && [ -z "$(grep -rl dglg bucket)" ]'
+    lose_site
+    run_blocks "$2" < <(sed -n '/^## Recover a lost site/,/^## Undo a mistake/p' "$1")
+    run_blocks "$2" < <(sed -n "$keep" "$1")
+    await_archive
+    type_on a "$mistake && raftctl status --wait"
+    await_archive
+    run_blocks "$2" < <(sed -n '/^## Undo a mistake/,$p' "$1")
 }
 
 # follow_recipes DOCS PROGRAM: PROGRAM is "raftd" or "your own program". No recipe may lose a write that preceded it.
@@ -76,7 +96,7 @@ follow_recipes() {
     for page in members replace backup failures status; do
         type_on a "$write"
         writes=$((writes + 1))
-        follow_page "$1/$page.md" "$2"
+        if [ $page = backup ]; then follow_backup "$1/$page.md" "$2"; else run_blocks "$2" <"$1/$page.md"; fi
         [ "$page $2" != 'members raftd' ] || note_move
         type_on a "raftctl status --wait && [ \"\$($count)\" = $writes ]"
     done

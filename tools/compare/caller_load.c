@@ -1,7 +1,8 @@
-/* Both sides of tools/compare/caller. Commands and questions have 16 bytes, and the program keeps no state.
+/* Both sides of tools/compare/caller and archive. Commands and questions have 16 bytes, and the program keeps no state.
  *
  *     caller_load member KEY_FILE MEMBERS ID DIRECTORY    runs until its input ends
- *     caller_load submit|query KEY_FILE SERVERS SECONDS   keeps 4,096 calls in flight, and prints calls per second */
+ *     caller_load submit|query KEY_FILE SERVERS SECONDS   keeps 4,096 calls in flight, and prints calls per second
+ *     caller_load submit KEY_FILE SERVERS SECONDS RATE    starts so many calls a second instead */
 #include "clock.h"
 
 #include <dgraft/caller.h>
@@ -18,6 +19,7 @@
 static const char message[16];
 static struct dgraft_caller *caller;
 static enum dgraft_caller_kind kind;
+static uint64_t rate; /* 0: each call that ends starts another */
 static atomic_bool is_over;
 static atomic_ulong done;
 
@@ -79,7 +81,9 @@ static void end_call(void *unused, enum dgraft_replica_end end, const struct dgr
         errx(1, "a call has failed: %s", result->why);
     }
     done++;
-    start_call();
+    if (rate == 0) {
+        start_call();
+    }
 }
 
 static void start_call(void)
@@ -97,6 +101,19 @@ static void sleep_for(uint64_t duration_ns)
     (void)nanosleep(&duration, NULL);
 }
 
+/* Lets time pass, and starts the calls of a fixed rate meanwhile. */
+static void call_for(uint64_t duration_ns)
+{
+    const uint64_t begun_ns = clock_now_ns(CLOCK_MONOTONIC);
+    uint64_t started = 0;
+    for (uint64_t passed_ns = 0; passed_ns < duration_ns; passed_ns = clock_now_ns(CLOCK_MONOTONIC) - begun_ns) {
+        for (; started < passed_ns * rate / NS_PER_S; started++) {
+            start_call();
+        }
+        sleep_for(rate != 0 ? NS_PER_MS : duration_ns - passed_ns);
+    }
+}
+
 static void run_caller(char **words)
 {
     char why[DGRAFT_REPLICA_WHY_BYTES];
@@ -106,14 +123,14 @@ static void run_caller(char **words)
         errx(1, "%s", why);
     }
 
-    for (unsigned i = 0; i < IN_FLIGHT; i++) {
+    for (unsigned i = 0; i < IN_FLIGHT && rate == 0; i++) {
         start_call();
     }
-    sleep_for(WARM_NS);
+    call_for(WARM_NS);
 
     const uint64_t begun_ns = clock_now_ns(CLOCK_MONOTONIC);
     done = 0;
-    sleep_for((uint64_t)(strtod(words[2], NULL) * NS_PER_S));
+    call_for((uint64_t)(strtod(words[2], NULL) * NS_PER_S));
     (void)printf("%.0f\n", (double)done * NS_PER_S / (double)(clock_now_ns(CLOCK_MONOTONIC) - begun_ns));
 
     is_over = true;
@@ -125,7 +142,8 @@ int main(int count, char **words)
 {
     if (count == 6 && strcmp(words[1], "member") == 0) {
         run_member(words + 2);
-    } else if (count == 5) {
+    } else if (count == 5 || count == 6) {
+        rate = count == 6 ? strtoull(words[5], NULL, 10) : 0;
         kind = strcmp(words[1], "query") == 0 ? DGRAFT_CALLER_QUERY : DGRAFT_CALLER_SUBMIT;
         run_caller(words + 2);
     } else {

@@ -77,7 +77,8 @@ def add_documents(folder: Path, version: str, maintainer: str) -> None:
 def add_to_tools(root: Path, manual: Manual) -> None:
     unit = HERE / "raftd@.service"
     write_tools(manual, root / "usr/bin", unit)
-    put(root / "usr/lib/systemd/system" / unit.name, unit.read_text())
+    for each in unit, HERE / "dgraft-archive@.service":
+        put(root / "usr/lib/systemd/system" / each.name, each.read_text())
     for program in "raftd", "raftctl":
         put(root / "usr/share/bash-completion/completions" / program, (HERE / "completion.bash").read_text())
     (root / "etc/dgraft").mkdir(parents=True)

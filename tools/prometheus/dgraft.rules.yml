@@ -494,3 +494,32 @@ groups:
           summary: >-
             Cluster {{ $labels.cluster }}: node {{ or $labels.exported_node $labels.node }} found damaged data. Check
             its disk, even if the data was repaired.
+
+      # The targets that are archivers. Each is remembered for as long as it is scraped.
+      - record: instance:dgraft_archiver:known
+        expr: >
+          group by (job, instance) (dgraft_archive_age_seconds or last_over_time(instance:dgraft_archiver:known[1d]))
+          and on (job, instance) up
+
+      # Raise the threshold if `--every` is over half of it. Drop this rule if you keep no archive.
+      - alert: DgraftArchiveBehind
+        expr: >
+          group by (job, instance) (dgraft_archive_age_seconds > 60)
+          or (instance:dgraft_archiver:known unless on (job, instance) dgraft_archive_age_seconds)
+          or absent(instance:dgraft_archiver:known)
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ with $labels.instance }}The archive of {{ . }} is over a minute old, or its archiver gives no metrics.
+            Its log says why.{{ else }}No archiver is scraped. Run `raftctl archive` with --http.{{ end }}
+
+      - alert: DgraftArchiveGap
+        expr: >
+          group by (job, instance) (increase(dgraft_archive_gaps_total[1h]) > 0
+          or (dgraft_archive_gaps_total > 0 and on (job, instance) time() - process_start_time_seconds < 3600))
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The archive of {{ $labels.instance }} has a gap, whose points cannot be restored. `raftctl inspect` shows
+            it, and the archiver's log says why.

@@ -47,8 +47,8 @@ local OUTCOMES = {"held", "failed"}
 -- Callers' requests (node/protocol/request_kinds.h), and what the index of their refusals means.
 local CALLER_OPEN, CALLER_CLOSE, CALLER_SUBMIT, CALLER_QUERY = 0x6467000a, 0x6467000b, 0x6467000c, 0x6467000d
 local CALLS = {[CALLER_OPEN] = "CALLER_OPEN", [CALLER_CLOSE] = "CALLER_CLOSE", [CALLER_SUBMIT] = "CALLER_SUBMIT",
-               [CALLER_QUERY] = "CALLER_QUERY", [0x6467000e] = "CALLER_OPEN_EXTRA"}
-local REFUSALS = {[0] = "declined", "rejected", "outdated"}
+               [CALLER_QUERY] = "CALLER_QUERY", [0x6467000e] = "CALLER_OPEN_EXTRA", [0x6467000f] = "LOG"}
+local REFUSALS = {[0] = "declined", "rejected", "outdated", "postponed", "gap"}
 local KINDS = {[1] = "command", [2] = "no-op", [3] = "membership", [4] = "session"}
 local WORDS = { -- what numbers of some fields mean
     reason = {"term", "log", "voted", "leader alive", "mismatch", "recovering", "full"},

@@ -39,7 +39,7 @@ struct feed_facts {
 
 struct feed {
     struct base *base;
-    const struct log *log;
+    struct log *log;
     struct sender *sender;
     struct requests *requests;
     const struct applier *applier;

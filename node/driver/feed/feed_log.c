@@ -51,20 +51,20 @@ static void refuse_records(struct feed *feed, struct reply reply, enum dgraft_st
     reply_text(reply, DGRAFT_CLIENT_BUSY, "");
 }
 
-void dgraft_feed_answer_records(struct feed *feed, const struct feed_facts *facts, const struct feed_waiter *waiter)
+static void answer_page(struct feed *feed, const struct feed_facts *facts, const struct feed_waiter *waiter,
+                        struct log_read page)
+{
+    encode_head(feed, facts, waiter->asked.after + page.count, feed->page.bytes);
+    reply_bytes(waiter->reply, DGRAFT_CLIENT_OK, feed->page.bytes, FEED_ANSWER_BYTES + page.bytes);
+}
+
+static void answer_from_storage(struct feed *feed, const struct feed_facts *facts, const struct feed_waiter *waiter)
 {
     const struct feed_request *asked = &waiter->asked;
-    const struct health *health = &feed->base->health;
-    if (health->poisoned || health->damage.reported ||
-        !dgraft_bytes_reserve(&feed->page, FEED_ANSWER_BYTES + asked->size)) {
-        reply_text(waiter->reply, DGRAFT_CLIENT_BUSY, "");
-        return;
-    }
-
-    struct log_read read;
-    struct dgraft_why why;
     const dgraft_index first = asked->after + 1;
     const dgraft_index last = asked->offset != 0 ? first : dgraft_feed_readable(feed);
+    struct log_read read;
+    struct dgraft_why why;
     const enum dgraft_status status = dgraft_log_read(feed->log, first, last, asked->size, &feed->records, &read, &why);
     if (status != DGRAFT_OK) {
         refuse_records(feed, waiter->reply, status, &why);
@@ -77,7 +77,28 @@ void dgraft_feed_answer_records(struct feed *feed, const struct feed_facts *fact
 
     const size_t size = dgraft_min_size(read.bytes - asked->offset, asked->size);
     const bool is_whole = asked->offset + size == read.bytes;
-    encode_head(feed, facts, asked->after + (is_whole ? read.count : 0), feed->page.bytes);
     memcpy(feed->page.bytes + FEED_ANSWER_BYTES, feed->records.bytes + asked->offset, size);
-    reply_bytes(waiter->reply, DGRAFT_CLIENT_OK, feed->page.bytes, FEED_ANSWER_BYTES + size);
+    answer_page(feed, facts, waiter, (struct log_read){.count = is_whole ? read.count : 0, .bytes = size});
+}
+
+void dgraft_feed_answer_records(struct feed *feed, const struct feed_facts *facts, const struct feed_waiter *waiter)
+{
+    const struct feed_request *asked = &waiter->asked;
+    const struct health *health = &feed->base->health;
+    if (health->poisoned || health->damage.reported ||
+        !dgraft_bytes_reserve(&feed->page, FEED_ANSWER_BYTES + asked->size)) {
+        reply_text(waiter->reply, DGRAFT_CLIENT_BUSY, "");
+        return;
+    }
+
+    struct log_read cached = {.count = 0};
+    if (asked->offset == 0) {
+        cached = dgraft_log_copy_for_archiver(feed->log, asked->after + 1, dgraft_feed_readable(feed),
+                                              feed->page.bytes + FEED_ANSWER_BYTES, asked->size);
+    }
+    if (cached.count > 0) {
+        answer_page(feed, facts, waiter, cached);
+    } else {
+        answer_from_storage(feed, facts, waiter);
+    }
 }

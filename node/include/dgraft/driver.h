@@ -425,7 +425,8 @@ struct dgraft_driver_options {
     bool no_early_election;
     /* A machine with `apply_durably` keeps this much of the log before a snapshot, or a sixteenth of the snapshot's
      * size if that is more, however many entries these are. While the node is the only member, or its disk has little
-     * free space, core.compact_tail and snapshot_tail_bytes apply instead. 0: those two always apply. */
+     * free space, core.compact_tail and snapshot_tail_bytes apply instead. 0: those two apply.
+     * For a day after a request of `raftctl archive`, any machine keeps such a tail of snapshot_tail_bytes or more. */
     uint64_t snapshot_long_tail_bytes;
 };
 

@@ -22,6 +22,9 @@ tests:
       - {series: 'dgraft_applied_index{node="1"}', values: 0+6000000x30}
       - {series: 'dgraft_peer_lag_entries{node="1",peer="2"}', values: 50000x30}
       - {series: 'dgraft_disk_free_bytes{node="1"}', values: 90000000000-1000000x30}
+      - {series: 'up{job="archive",instance="z"}', values: 1x30}
+      - {series: 'dgraft_archive_age_seconds{job="archive",instance="z"}', values: 1x30}
+      - {series: 'dgraft_archive_gaps_total{job="archive",instance="z"}', values: 0x30}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 30m, exp_samples: []}
 
@@ -57,7 +60,7 @@ tests:
       - {series: 'dgraft_start_time_seconds{node="1"}', values: 0+60x30}
       - {series: 'dgraft_start_time_seconds{node="2"}', values: 0x10 600x20}
     promql_expr_test:
-      - expr: &firing count by (alertname, instance, node, peer, fault, reason) (ALERTS{alertstate="firing"})
+      - expr: &firing count by (alertname, instance, node, peer, fault, reason) (ALERTS{alertstate="firing",alertname!~".*Archive.*"})
         eval_time: 20m
         exp_samples:
           - {labels: '{alertname="DgraftNoMetrics",instance="a"}', value: 1}
@@ -347,7 +350,7 @@ tests:
       - {series: 'dgraft_cluster_info{job="m",instance="c",cluster="old"}', values: 1x4 stale}
       - {series: 'dgraft_cluster_info{job="m",instance="c",cluster="new"}', values: _x5 1x4 stale}
     promql_expr_test:
-      - expr: &by_cluster count by (alertname, cluster) (ALERTS{alertstate="firing"})
+      - expr: &by_cluster count by (alertname, cluster) (ALERTS{alertstate="firing",alertname!~".*Archive.*"})
         eval_time: 15m
         exp_samples:
           - {labels: '{alertname="DgraftNoMetrics",cluster="new"}', value: 2}
@@ -356,3 +359,28 @@ tests:
         exp_samples:
           - {labels: '{alertname="DgraftNoMetrics",cluster="new"}', value: 3}
           - {labels: '{alertname="DgraftWritesStopped",cluster="new"}', value: 1}
+
+  - name: archivers that lag, have never caught up, are silent, or have a gap; later none is scraped
+    interval: 1m
+    input_series:
+      - {series: 'up{job="j",instance="good"}', values: 1x19 stale}
+      - {series: 'dgraft_archive_age_seconds{job="j",instance="good"}', values: 1x8 100 1x10 stale}
+      - {series: 'dgraft_archive_gaps_total{job="j",instance="good"}', values: 0x9 1x9 stale}
+      - {series: 'up{job="j",instance="lags"}', values: 1x19 stale}
+      - {series: 'dgraft_archive_age_seconds{job="j",instance="lags"}', values: 0+10x19 stale}
+      - {series: 'up{job="j",instance="never"}', values: 1x19 stale}
+      - {series: 'dgraft_archive_age_seconds{job="j",instance="never"}', values: Inf Inf Inf Inf Inf Inf Inf Inf Inf Inf}
+      - {series: 'up{job="j",instance="silent"}', values: 1x4 0x14 stale}
+      - {series: 'dgraft_archive_age_seconds{job="j",instance="silent"}', values: 1x4 stale}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{alertname="DgraftArchiveBehind",instance="lags"}', value: 1}
+          - {labels: '{alertname="DgraftArchiveBehind",instance="never"}', value: 1}
+          - {labels: '{alertname="DgraftArchiveBehind",instance="silent"}', value: 1}
+          - {labels: '{alertname="DgraftArchiveGap",instance="good"}', value: 1}
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing",alertname="DgraftArchiveBehind"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="DgraftArchiveBehind"}', value: 1}

@@ -26,7 +26,18 @@ start_unit() { # NAME
     fi
 }
 
+# The archiver counts as member 9.
+control_archiver() { # VERB
+    local settings=etc/n$n.archive options
+    [ "$1" != stop ] || stop 9
+    [ "$1" = enable ] || return 0
+    read -ra options < <(sed -n 's/^OPTIONS=//; T; s/8081/0/p' "$settings")
+    launch 9 env "$(grep ^DGRAFT_SERVERS= "$settings")" "$raftctl" archive --key "etc/n$n.key" "${options[@]}" \
+        "data-archive/n$n"
+}
+
 systemctl() {
+    if [[ ${*: -1} == dgraft-archive@* ]]; then control_archiver "$1" && return; fi
     [[ ! $1 =~ ^(stop|restart|disable)$ ]] || stop "$n"
     [[ ! $1 =~ ^(start|restart|enable)$ ]] || start_unit "${*: -1}"
 } 2>&3
@@ -55,7 +66,7 @@ raftctl() {
 
 on() { # MACHINE COMMANDS
     # shellcheck disable=SC2034 # each machine has its own
-    local n members dir unit before DGRAFT_SERVERS DGRAFT_KEY commands
+    local n members dir unit archive before DGRAFT_SERVERS DGRAFT_KEY commands
     commands=$(sed -E "s/127\.0\.0\.1/$host/g; s/\bb:7002/$host:7012/g
         s/\ba:7001/$host:7001/g; s/\bb:7001/$host:7002/g; s/\bc:7001/$host:7003/g; s/\bd:7001/$host:7004/g
         s,/var/lib/dgraft,data,g; s,/etc/dgraft,etc,g; s,/usr/local/bin,bin,g; s,/etc/systemd/system,units,g" <<<"$2")
@@ -65,9 +76,10 @@ on() { # MACHINE COMMANDS
     trap - ERR
 }
 
-mkdir -p bin {a,b,c,d}/{bin,data,etc,units}
+mkdir -p bin {a,b,c,d}/{bin,data,data-archive,etc,units}
 ln -s "$raftd" bin/raftd
 PATH=$PWD/bin:$PATH
+export RCLONE_CONFIG=$work/rclone.conf
 exec 3>&2
 if [ -n "$counter" ]; then
     follow_recipes "$top/docs" 'your own program'

@@ -107,18 +107,18 @@ static const struct command {
      2,
      "SOURCE PLAIN",
      {source_options, export_options},
-     "write a member or a backup as a plain database",
+     "write a member, archive or backup as a plain database",
      "Writes a plain SQLite database. SOURCE is a replicated database, whose member may be running, a folder aside.N "
-     "from its directory, or a file from `raftctl backup`."},
+     "from its directory, a file from `raftctl backup`, or a directory from `raftctl archive`."},
     {"restore",
      sql_program_restore,
      2,
      "SOURCE DATABASE",
      {source_options, restore_options, setting_options},
-     "set up a new cluster's member from a backup or an old member",
+     "set up a new cluster's member from a backup, archive or member",
      "Makes DATABASE a member of a new cluster that begins with an old one's data. SOURCE is a file from `raftctl "
-     "backup`, a replicated database, or a folder aside.N from its directory. Run it for every member, with the same "
-     "files and the same point."},
+     "backup`, a directory from `raftctl archive`, a replicated database, or a folder aside.N from its directory. Run "
+     "it for every member, with the same files and the same point."},
     {"decode",
      sql_program_decode,
      0,

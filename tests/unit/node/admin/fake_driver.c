@@ -171,6 +171,14 @@ uint64_t dgraft_driver_fingerprint(const struct dgraft_driver *driver)
     return driver->status.identity.cluster + 1;
 }
 
+void dgraft_driver_take_log_request(struct dgraft_driver *driver, const struct dgraft_request *request,
+                                    const char *program)
+{
+    (void)program;
+    const struct dgraft_client_answer answer = {.result = DGRAFT_CLIENT_NOT_LEADER};
+    dgraft_driver_answer(driver, &request->source, &answer);
+}
+
 size_t dgraft_driver_metrics(const struct dgraft_driver *driver, char *text, size_t text_bytes)
 {
     return (size_t)snprintf(text, text_bytes, "dgraft_term %llu\n", (unsigned long long)driver->status.core.term);
