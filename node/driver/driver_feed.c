@@ -9,11 +9,16 @@ static struct feed_facts gather_facts(const struct dgraft_driver *driver)
                                .members = members->voters | members->outgoing | members->learners};
 }
 
+void dgraft_driver_note_archiver(struct dgraft_driver *driver)
+{
+    dgraft_snapshotter_note_archiver(&driver->snapshotter);
+}
+
 void dgraft_driver_take_log_request(struct dgraft_driver *driver, const struct dgraft_request *request,
                                     const char *program)
 {
     const struct feed_facts facts = gather_facts(driver);
-    dgraft_snapshotter_note_archiver(&driver->snapshotter); /* a follower may be the next leader */
+    dgraft_driver_note_archiver(driver); /* a follower may be the next leader */
     dgraft_feed_take_request(&driver->feed, &facts, request, program);
 }
 

@@ -69,6 +69,17 @@ dgraft_fuzzer(rescue INPUT_BYTES_MAX 256 COVERS "damaged backups and directories
               SOURCES targets/fuzz_rescue.c
               RIG ${small_cluster_rig} ${storage_fuzz_rig} support/printable_stream.c support/scratch_folder.c
               LINKS raftctl_format raftctl_backup PkgConfig::XXHASH INCLUDES ${DGRAFT_NODE_FOLDERS} ${storage_fuzz_includes})
+set(archive_rig support/archive_rig.c ${small_cluster_rig})
+set(archive_wraps -Wl,--wrap=dgraft_client_begin,--wrap=dgraft_client_flush,--wrap=dgraft_client_drop
+                  -Wl,--wrap=dgraft_client_server_count,--wrap=dgraft_sender_answer)
+dgraft_fuzzer(feed INPUT_BYTES_MAX 96 COVERS "requests for the log, and the answers that raftctl archive receives"
+              SOURCES targets/fuzz_feed.c RIG ${archive_rig}
+              LINKS dgraft_archiver dgraft_kv PkgConfig::XXHASH ${archive_wraps}
+              INCLUDES ${DGRAFT_NODE_FOLDERS} ${storage_fuzz_includes})
+dgraft_fuzzer(archive INPUT_BYTES_MAX 256 COVERS "damaged and incomplete archives, as they are inspected and restored"
+              SOURCES targets/fuzz_archive.c RIG ${archive_rig} ${storage_fuzz_rig} support/printable_stream.c
+              LINKS dgraft_archiver raftctl_inspect PkgConfig::XXHASH ${archive_wraps}
+              INCLUDES ${DGRAFT_NODE_FOLDERS} ${storage_fuzz_includes})
 dgraft_fuzzer(client INPUT_BYTES_MAX 1024 COVERS "servers' answers to raftctl backup, member, transfer, get, list and others"
               SOURCES targets/fuzz_client.c
               RIG support/scripted_client.c support/printable_stream.c support/scratch_folder.c

@@ -7,6 +7,7 @@ add_library(simulator STATIC
     acts/sim_forward.c acts/sim_lag.c acts/sim_leaders.c acts/sim_leave.c acts/sim_loss.c acts/sim_nat.c
     acts/sim_operator.c acts/sim_ports.c acts/sim_recreate.c acts/sim_replica.c acts/sim_rot.c acts/sim_sessions.c
     acts/sim_short.c acts/sim_skew.c acts/sim_stage.c acts/sim_steady.c acts/sim_transfers.c acts/sim_versions.c
+    archive/sim_archive.c archive/sim_archive_check.c
     campaign/sim_campaign.c campaign/sim_command.c campaign/sim_counts.c campaign/sim_plan.c campaign/sim_replay.c
     campaign/sim_trace.c
     checks/sim_causes.c checks/sim_check.c checks/sim_check_disk.c checks/sim_check_sessions.c
@@ -30,11 +31,11 @@ add_library(simulator STATIC
 dgraft_compile_options(simulator)
 target_compile_definitions(simulator PRIVATE _GNU_SOURCE)
 # The checker reads what reached a disk with storage's own decoders of batches and slots.
-target_include_directories(simulator PUBLIC . acts campaign checks host kv life stored world PRIVATE ${DGRAFT_STORAGE_FOLDERS})
+target_include_directories(simulator PUBLIC . acts archive campaign checks host kv life stored world PRIVATE ${DGRAFT_STORAGE_FOLDERS})
 # The acts "calls", "stored", "life" and "callers" host a replica in place of a node.
 dgraft_uses_private(simulator PRIVATE admin client/caller client/threads driver/private metrics state system
                     replica replica/base replica/bootstrap replica/callers replica/calls replica/operate)
-target_link_libraries(simulator PUBLIC dgraft::testing PkgConfig::DGRAFT_XXHASH PRIVATE dgraft_cli dgraft_kv)
+target_link_libraries(simulator PUBLIC dgraft::testing PkgConfig::DGRAFT_XXHASH PRIVATE dgraft_archiver dgraft_cli dgraft_kv)
 add_library(dgraft::sim ALIAS simulator)
 
 add_executable(dgraft_sim main.c)

@@ -35,6 +35,7 @@
  *   sim_stored.c    replicas whose state shares a disk with the log
  *   sim_life.c      replicas that are opened, backed up and restored as by a program
  *   sim_callers.c   processes that call such replicas, and are not members
+ *   sim_archive.c   an archiver that follows them
  *   sim_run.c       the loop; then healing, and what a healthy cluster must do */
 #ifndef SIM_RUN_H
 #define SIM_RUN_H
@@ -622,6 +623,10 @@ bool sim_life(struct sim_run *run);
 /* sim_callers.c */
 /* The act "callers". Returns false after a finding. */
 bool sim_callers(struct sim_run *run);
+
+/* sim_archive.c */
+/* The act "archive". Returns false after a finding. */
+bool sim_archive(struct sim_run *run);
 
 /* sim_stored.c */
 /* Runs a cluster of replicas with a state on a disk, if the run has that act. */

@@ -47,7 +47,8 @@
     X(VOLUME, "volume", ACT_VOLUME, 100000)                                                                            \
     X(SPACE, "space", ACT_SPACE, 50000)                                                                                \
     X(SKEW, "skew", ACT_SKEW, 100000)                                                                                  \
-    X(REVERT, "revert", ACT_REVERT, 100000)
+    X(REVERT, "revert", ACT_REVERT, 100000)                                                                            \
+    X(ARCHIVE, "archive", ACT_ARCHIVE, 50000)
 
 enum sim_act {
 #define SIM_ACT_ENUM(name, text, count, share) SIM_ACT_##name,
@@ -85,7 +86,7 @@ bool sim_acts_parse(const char *names, struct sim_manner *manner);
 /* Writes the options that run a seed in the same way, each after a space; nothing if everything is as usual. */
 void sim_manner_text(const struct sim_manner *manner, char text[SIM_MANNER_BYTES]);
 
-/* Returns whether seeds have only the acts "stored", "life" or "callers". They have clusters of their own, so the usual
+/* Returns whether seeds have only the acts "stored", "life" or the like. They have clusters of their own, so the usual
  * one is left out then. */
 bool sim_manner_lacks_usual_cluster(const struct sim_manner *manner);
 

@@ -261,6 +261,13 @@
     X(CALLERS_EVICTED_COPY, "duplicates of applied commands that met an eviction")                                     \
     X(CALLERS_CROWD, "commands whose session a crowd had ended")                                                       \
     X(CALLERS_GIVEN_UP, "retries of callers that were given up")                                                       \
+    X(ACT_ARCHIVE, "archives that were current again after faults")                                                    \
+    X(ARCHIVE_POWER, "power failures of an archiver")                                                                  \
+    X(ARCHIVE_GAP, "gaps that an archiver reported")                                                                   \
+    X(ARCHIVE_BACKUP_REFUSED, "backups that an archiver refused")                                                      \
+    X(ARCHIVE_EXPIRED, "folders of an archive that expired")                                                           \
+    X(ARCHIVE_RESTORED, "points that were restored from an archive")                                                   \
+    X(ARCHIVE_REFUSED, "points that a copy of an archive could not give")                                              \
     X(ACT_SPACE, "clusters with a stored state that wrote again after other files were removed")                       \
     X(SPACE_REFUSED, "clusters that refused commits to keep disk space for a snapshot")                                \
     X(SPACE_WAITED, "commits that waited for a slow snapshot beyond their timeout")                                    \

@@ -2,6 +2,7 @@
  * ends when the cluster has recovered from them. */
 #include "sim_life.h"
 
+#include "sim_archive.h"
 #include "sim_callers.h"
 
 #include <stdlib.h>
@@ -46,8 +47,7 @@ static void add_member(void *context)
     }
 }
 
-/* The operator repeats an addition until it is done, and otherwise makes backups. */
-static bool operate(struct sim_life_world *world, uint64_t duration_ns)
+bool sim_life_operate(struct sim_life_world *world, uint64_t duration_ns)
 {
     for (const uint64_t until_ns = world->now_ns + duration_ns; world->now_ns < until_ns;) {
         struct sim_life_member *member = sim_life_draw_idle(world);
@@ -58,6 +58,9 @@ static bool operate(struct sim_life_world *world, uint64_t duration_ns)
         } else if (member != NULL && member->id != world->adding) {
             dgraft_sim_task_start(&member->host.process.task, add_member, member);
             sim_life_wake(member);
+        }
+        if (world->archive != NULL) {
+            sim_archive_operate(world->archive);
         }
         if (!sim_life_wait(world, POLL_NS)) {
             return false;
@@ -94,7 +97,7 @@ static const char *find_lack(const struct sim_life_member *member, uint32_t comm
 
 bool sim_life_recovers(struct sim_life_world *world, uint64_t faulty_ms)
 {
-    if (!operate(world, sim_life_draw_ms(world, 1, faulty_ms))) {
+    if (!sim_life_operate(world, sim_life_draw_ms(world, 1, faulty_ms))) {
         return false;
     }
 
@@ -108,7 +111,7 @@ bool sim_life_recovers(struct sim_life_world *world, uint64_t faulty_ms)
         } else if (world->now_ns > until_ns) {
             return sim_life_fail(&world->members[id], "L-OPEN", "%s, long after the faults: %s", lack,
                                  world->members[id].why.text);
-        } else if (!operate(world, POLL_NS)) {
+        } else if (!sim_life_operate(world, POLL_NS)) {
             return false;
         }
     }
@@ -191,14 +194,17 @@ static bool replaces_disk(struct sim_life_world *world)
     return gets_new_disk(member) && sim_life_recovers(world, 4000);
 }
 
-static bool survives_its_loss(struct sim_life_world *world)
+bool sim_life_survives_its_loss(struct sim_life_world *world)
 {
-    if (!operate(world, sim_life_draw_ms(world, 500, 4000))) {
+    if (!sim_life_operate(world, sim_life_draw_ms(world, 500, 4000))) {
         return false;
     }
     for (dgraft_node_id id = 1; id <= world->size; id++) {
         world->members[id].listed = 0;
         sim_life_crash(&world->members[id], SIM_CRASH_POWER);
+    }
+    if (world->archive != NULL) {
+        sim_archive_note_loss(world->archive);
     }
     return sim_life_restore(world, (uint32_t)sim_random_between(world->random, 1, 3)) && starts_all(world);
 }
@@ -214,9 +220,9 @@ static bool lives(struct sim_life_world *world)
         holds = replaces_disk(world);
     }
 
-    holds = holds && survives_its_loss(world);
+    holds = holds && sim_life_survives_its_loss(world);
     if (holds && sim_random_chance(world->random, SIM_PERCENT(30))) {
-        holds = grows(world) && survives_its_loss(world);
+        holds = grows(world) && sim_life_survives_its_loss(world);
     }
     return holds;
 }

@@ -88,11 +88,12 @@ struct sim_life_member {
     uint64_t disk_bytes;                                        /* UINT64_MAX: no limit */
     uint32_t listed; /* its list has the members up to this one; 0: it is not to run */
     bool has_lost_disk;
-    bool has_unset_clock;        /* its time of day is in 1970 */
-    bool had_disk_limit;         /* at some time since its process began */
-    bool is_from_state;          /* it was restored from its state, and has synced no commit since */
-    bool says_lost;              /* it has the option `directory_lost` */
-    struct restoring *restoring; /* NULL unless it is being restored */
+    bool has_unset_clock; /* its time of day is in 1970 */
+    bool had_disk_limit;  /* at some time since its process began */
+    bool is_from_state;   /* it was restored from its state, and has synced no commit since */
+    bool says_lost;       /* it has the option `directory_lost` */
+    bool is_restoring;
+    struct restoring *restoring; /* what sim_life_restore.c gives its process */
     struct dgraft_why why;       /* of its last start or restore */
     struct sim_life_state state;
     struct sim_life_state committed; /* these two only for a state on a disk */
@@ -146,6 +147,7 @@ struct sim_life_world {
     struct sim_life_backup backup;              /* the newest of this cluster */
     struct sim_life_fetch fetch;
     struct sim_callers *callers; /* NULL except in the act "callers" (sim_callers.h) */
+    struct sim_archive *archive; /* the same, for "archive" (sim_archive.h) */
 };
 
 enum sim_life_event {
@@ -153,7 +155,8 @@ enum sim_life_event {
     SIM_LIFE_START,
     SIM_LIFE_CALL,
     SIM_LIFE_FAULT,
-    SIM_LIFE_CALLER
+    SIM_LIFE_CALLER,
+    SIM_LIFE_ARCHIVER
 };
 
 /* The power fails within a call of the library, which then runs to its end. Nothing that it does then counts. */
@@ -173,6 +176,9 @@ static inline uint64_t sim_life_wall_ns(const struct sim_life_member *member, ui
 bool sim_life_run(struct sim_run *run, struct sim_random *random, struct sim_callers *callers,
                   bool (*story)(struct sim_life_world *world));
 bool sim_life_is_founded(struct sim_life_world *world);
+/* Lets so much time pass, in which the operator makes backups, or repeats an addition until it is done. */
+bool sim_life_operate(struct sim_life_world *world, uint64_t duration_ns);
+bool sim_life_survives_its_loss(struct sim_life_world *world);
 /* L-OPEN, after so many milliseconds of faults at most. Then the faults begin again. */
 bool sim_life_recovers(struct sim_life_world *world, uint64_t faulty_ms);
 

@@ -64,7 +64,7 @@ static size_t apply(void *state, const void *command, size_t size, void *result)
     if (data->count < SIM_LIFE_COMMANDS_MAX) {
         data->numbers[data->count++] = number;
     }
-    if (member->restoring == NULL && !sim_life_is_dead(member)) {
+    if (!member->is_restoring && !sim_life_is_dead(member)) {
         check_applied(member, number);
     }
     dgraft_put_u32(result, number);

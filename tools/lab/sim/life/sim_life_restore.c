@@ -212,9 +212,10 @@ static enum restore_end try_restore(struct restoring *restoring, struct sim_life
 {
     struct sim_life_world *world = restoring->world;
     member->restoring = restoring;
+    member->is_restoring = true;
     sim_life_strike(member, 120);
     sim_life_spawn(member, run_restore);
-    member->restoring = NULL;
+    member->is_restoring = false;
     const bool is_struck = sim_life_is_dead(member) || (!restoring->is_restored && member->disk->full_seen != 0);
     if (is_struck) {
         sim_life_note(member, SIM_COUNT_LIFE_RESTORE_STRUCK);

@@ -1,4 +1,5 @@
 /* The events, the network and the faults of the act "life" (sim_life.h). */
+#include "sim_archive.h"
 #include "sim_callers.h"
 
 #include <stdarg.h>
@@ -91,6 +92,11 @@ static void arrive(struct sim_life_world *world, struct sim_packet *packet)
     sim_trace_event(&world->run->trace, packet->to, SIM_EVENT_DELIVER, bytes, packet->size - sizeof envelope);
     if (packet->to == SIM_CALLERS_HOST) {
         sim_callers_deliver(world, packet->from, &envelope.to, bytes, packet->size - sizeof envelope);
+        free(packet);
+        return;
+    }
+    if (packet->to == SIM_LIFE_OPERATOR && world->archive != NULL &&
+        sim_archive_takes(world->archive, packet->from, &envelope.to, bytes, packet->size - sizeof envelope)) {
         free(packet);
         return;
     }
@@ -205,6 +211,9 @@ static void happen(struct sim_life_world *world, const struct sim_planned *plann
         break;
     case SIM_LIFE_CALLER:
         sim_callers_step(&world->callers->clients[planned->node]);
+        break;
+    case SIM_LIFE_ARCHIVER:
+        sim_archive_step(world->archive);
         break;
     case SIM_LIFE_FAULT:
         if (world->is_faulty) {

@@ -1,0 +1,164 @@
+#!/usr/bin/env -S python3 -B
+"""What the simulator leaves out of `raftctl archive`: its commands, messages and transports, and real disks."""
+
+import json
+import os
+import shutil
+import signal
+import unittest
+
+from archive_rig import RAFTD, Site
+from harness import fill_disk, run, small_disk, until, use_own_mounts
+
+QUICK = "--every", "50ms"
+
+
+class Archive(unittest.TestCase):
+    def setUp(self):
+        self.site = self.enterContext(Site())
+
+    def archive_puts(self, count):
+        """Returns the indexes of puts that are each in a piece of their own."""
+        site = self.site
+        site.found(1)
+        site.start_archiver(*QUICK)
+        site.await_entry(1)
+        indexes = [site.await_entry(site.put(f"key{i}")) for i in range(count)]
+        self.assertEqual(site.archiver.stop(), 0)
+        return indexes
+
+    def test_a_restore_to_the_end_needs_no_option_and_skips_indexes(self):
+        site = self.site
+        last = self.archive_puts(3)[-1]
+        self.assertEqual(site.inspect(site.archive)["summary"][0]["verdict"], "healthy")
+        self.assertIn("PUT key2", site.raftctl("log", site.archive, "--kind", "put", "--last", 1))
+        site.nodes[1].stop()
+        site.raftctl("verify", "n1", site.archive)
+        shutil.rmtree(site.directory / "n1")
+        site.restore("n1", site.archive)
+        site.start(1)
+        self.assertEqual(site.ask("get", "key2").strip(), "value")
+        self.assertGreater(site.put("later"), last + 10**9)
+
+    def test_no_option_crosses_a_hole(self):
+        site = self.site
+        indexes = self.archive_puts(4)
+        piece = next(path for path in site.folders()[0].glob("log-*") if b"key2" in path.read_bytes())
+        whole = piece.read_bytes()
+        for damaged in None, whole[:4200], whole.replace(b"key2", b"kay2"):
+            with self.subTest(damaged and len(damaged)):
+                piece.unlink(missing_ok=True)
+                if damaged:
+                    piece.write_bytes(damaged)
+                for options in [], ["--accept-loss"], ["--to", indexes[3], "--accept-loss"]:
+                    said = site.restore("new", site.archive, *options, code=None)
+                    self.assertFalse((site.directory / "new").exists(), said)
+                    reachable = int(said.partition("give --to ")[2].split()[0])
+                    self.assertTrue(indexes[1] <= reachable < indexes[2], said)
+                self.assertEqual(list(site.keys(site.archive, "--to", reachable)), ["key0", "key1"])
+                site.raftctl("inspect", site.archive, code=1)
+
+    def test_no_member_starts_on_it(self):
+        site = self.site
+        self.archive_puts(1)
+        before = {path: path.read_bytes() for path in site.archive.rglob("*") if path.is_file()}
+        for path in site.archive, site.folders()[0]:
+            self.assertIn("archive", run(RAFTD, path, "--listen", site.at[1][:-1] + "9", code=1))
+        self.assertEqual({path: path.read_bytes() for path in site.archive.rglob("*") if path.is_file()}, before)
+
+    def test_a_second_archiver_stops(self):
+        site = self.site
+        site.found(1)
+        site.start_archiver()
+        self.assertIn("another archiver", site.ask("archive", site.archive, code=1))
+
+    def test_it_follows_by_tcp_through_a_follower_with_a_key(self):
+        site = self.site
+        site.raftctl("key", "new", "cluster.key")
+        site.raftctl("key", "client", "cluster.key", "client.key")
+        site.format(2)
+        site.client = ["--servers", f"tcp://{site.at[2]}", "--key", "client.key"]
+        site.start(1, "--key", "cluster.key", "--leaders", 1)
+        site.start(2, "--key", "cluster.key", "--leaders", 1, "--listen", "udp+tcp://")
+        until("the port", lambda: "ready" in site.nodes[2].log())
+        site.start_archiver(*QUICK)
+        site.await_entry(1)
+        large = os.urandom(400000).hex()  # several pages
+        (site.directory / "large").write_text(json.dumps({"key": "large", "value": large}) + "\n")
+        site.ask("load", "--json", "large")
+        site.await_entry(site.put("small"))
+        self.assertEqual(site.keys(site.archive), {"large": large, "small": "value"})
+
+    def load_much(self, mib):
+        rows = [json.dumps({"key": "filler", "value": "x" * 16384})] * 64 * mib
+        (self.site.directory / "much").write_text("\n".join(rows) + "\n")
+        self.site.ask("load", "--json", "much")
+
+    def test_a_pause_within_the_long_tail_leaves_no_gap_and_a_longer_one_is_reported(self):
+        site = self.site
+        site.found(1, "--snapshot-every", 500, "--snapshot-tail", 1)
+        site.start_archiver(*QUICK)
+        site.await_entry(site.put("first"))
+        for mib, gaps in (20, 0), (60, 1):
+            site.archiver.pause()
+            self.load_much(mib)
+            site.archiver.resume()
+            last = site.await_entry(site.put("last"))
+            self.assertEqual(site.metric("gaps_total"), gaps)
+            self.assertEqual(len(site.inspect(site.archive).get("gap", [])), gaps)
+        self.assertIn("has a gap", site.archiver.log())
+        self.assertIn("has a gap", site.restore("new", site.archive, "--to", last - 2000, code=1))
+
+    def test_the_age_grows_without_a_majority(self):
+        site = self.site
+        site.found(2)
+        site.start_archiver(*QUICK)
+        site.await_entry(site.put("key"))
+        self.assertEqual(site.get("health")[0], 200)
+        site.nodes[2].crash()
+        until("an old archive", lambda: site.metric("age_seconds") > 1)
+
+    def test_it_outlasts_a_full_disk(self):
+        site = self.site
+        volume = site.enter_context(small_disk(site.directory / "volume", 4))
+        site.archive = volume / "archive"
+        site.found(1)
+        site.start_archiver(*QUICK)
+        site.await_entry(site.put("before"))
+        fill_disk(volume)
+        during = site.put("during")
+        until("an unhealthy archiver", lambda: site.get("health")[0] == 503)
+        (volume / "filler").unlink()
+        site.await_entry(during)
+        self.assertEqual((site.get("health")[0], site.metric("gaps_total")), (200, 0))
+        self.assertEqual(list(site.keys(site.archive)), ["before", "during"])
+        site.archiver.crash()
+
+    def test_old_folders_go_unless_their_successor_is_damaged(self):
+        site = self.site
+        site.found(1)
+        site.put("key")
+        site.start_archiver(*QUICK, "--backup-every", "200ms")
+        until("three backups", lambda: len(list(site.archive.glob("*/snapshot-*"))) >= 3)
+        site.archiver.send_signal(signal.SIGINT)
+        self.assertEqual(site.archiver.wait(), 0)
+        first = site.folders()[0]
+        backups = {path: path.read_bytes() for path in sorted(site.archive.glob("*/snapshot-*"))[1:]}
+        for folder in site.folders()[1:]:
+            if not list(folder.glob("snapshot-*")):
+                shutil.rmtree(folder)
+        for path, whole in backups.items():
+            path.write_bytes(whole.replace(b"value", b"valve"))
+
+        site.start_archiver(*QUICK, "--keep", "100ms")
+        until("the complaint", lambda: "is damaged, so the folders before it are kept" in site.archiver.log())
+        self.assertTrue(first.exists())
+        for path, whole in backups.items():
+            path.write_bytes(whole)
+        until("the deletion", lambda: len(site.folders()) == 1)
+        self.assertEqual(list(site.keys(site.archive)), ["key"])
+
+
+if __name__ == "__main__":
+    use_own_mounts()
+    unittest.main()
