@@ -11,8 +11,9 @@ void dgraft_feed_request_encode(const struct feed_request *request, uint8_t out[
 {
     dgraft_put_u64(out, request->fingerprint);
     dgraft_put_u64(out + 8, request->after);
-    dgraft_put_u32(out + 16, request->offset);
-    dgraft_put_u32(out + 20, request->size);
+    dgraft_put_u64(out + 16, request->time_ns);
+    dgraft_put_u32(out + 24, request->offset);
+    dgraft_put_u32(out + 28, request->size);
 }
 
 bool dgraft_feed_request_decode(const uint8_t *bytes, size_t size, struct feed_request *out)
@@ -23,8 +24,9 @@ bool dgraft_feed_request_decode(const uint8_t *bytes, size_t size, struct feed_r
 
     *out = (struct feed_request){.fingerprint = dgraft_get_u64(bytes),
                                  .after = dgraft_get_u64(bytes + 8),
-                                 .offset = dgraft_get_u32(bytes + 16),
-                                 .size = dgraft_get_u32(bytes + 20)};
+                                 .time_ns = dgraft_get_u64(bytes + 16),
+                                 .offset = dgraft_get_u32(bytes + 24),
+                                 .size = dgraft_get_u32(bytes + 28)};
     return out->size >= FEED_PAGE_BYTES_MIN && out->size <= FEED_PAGE_BYTES_MAX;
 }
 

@@ -1,12 +1,13 @@
 /* How a process that is no member follows a cluster. It asks the leader for what comes after its *cursor*, and the
  * leader keeps nothing but the open request. Little-endian.
  *
- *   request   fingerprint u64 (0: any), after u64 (FEED_NOW: only the present cursor), then the kind's own fields
+ *   request   fingerprint u64 (0: any), after u64 (FEED_NOW: only the present cursor), time u64, the kind's fields
  *   answer    fingerprint u64, through u64, newest u64, then the page
  *
  * `through` is the next cursor, and `newest` the last entry that the leader has applied. FEED_NOW is a linearizable
  * read. Any other request waits until something follows its cursor. Refusals are those of caller_protocol.h: NOT_YET
- * while it waits, and GAP if the leader cannot continue from the cursor.
+ * while it waits, and GAP if the leader cannot continue from the cursor. That includes an entry `after` whose log time is
+ * not `time` (0: any): if an only voter's directory is set back, other entries get the same indexes and terms.
  *
  * LOG adds offset u32 and size u32 to the request. Its page has up to `size` bytes of whole records, as they are stored.
  * A larger record comes in parts: `through` stays until the last one, and `offset` counts the bytes before each. The
@@ -21,15 +22,18 @@
 
 #define FEED_NOW UINT64_MAX
 
-#define FEED_LOG_REQUEST_BYTES 24u
+#define FEED_LOG_REQUEST_BYTES 32u
 #define FEED_ANSWER_BYTES      24u /* before the page */
 #define FEED_PRESENT_BYTES     168u
 #define FEED_PAGE_BYTES_MIN    4096u
 #define FEED_PAGE_BYTES_MAX    (1024u * 1024)
 
+#define FEED_SET_BACK_TEXT "the cluster no longer has that entry, as after a copy of a directory was put back"
+
 struct feed_request {
     uint64_t fingerprint;
     dgraft_index after;
+    uint64_t time_ns;
     uint32_t offset;
     uint32_t size;
 };

@@ -9,13 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-struct choice {
-    struct dgraft_fs *fs;
-    const struct dgraft_stored_source *source;
-    struct archive_list list;
-    struct stored_folder chosen; /* its path is empty until there is one */
-};
-
 static const char *point_text(struct dgraft_log_point point, char text[ENTRY_TEXT_BYTES])
 {
     return dgraft_stored_entry_text(point.position.index, point.log_time_ns, text);
@@ -44,12 +37,23 @@ enum dgraft_status dgraft_stored_read_folder(struct dgraft_fs *fs, const char *r
     const enum dgraft_status status = dgraft_archive_read_folder(fs, folder->path, &folder->files, why);
     folder->first.position = files->backup;
     folder->last = (struct dgraft_log_point){files->last.mark.floor, files->last.log_time_ns};
-    if (status != DGRAFT_OK || files->backup.index == 0) {
+    if (status != DGRAFT_OK) {
         return status;
     }
 
     char file[DGRAFT_SNAPSHOT_NAME_BYTES];
     char path[ARCHIVE_PATH_BYTES];
+    struct archive_piece piece;
+    dgraft_segment_name(ARCHIVE_FIRST_PIECE, file);
+    if (dgraft_archive_read_piece(fs, dgraft_archive_path(folder->path, file, path), &piece, NULL) == DGRAFT_OK &&
+        piece.sequence == ARCHIVE_FIRST_PIECE) {
+        folder->begin = (struct dgraft_log_point){piece.mark.floor, piece.through_ns};
+        folder->last.log_time_ns = dgraft_max(folder->last.log_time_ns, piece.through_ns);
+    }
+    if (files->backup.index == 0) {
+        return DGRAFT_OK;
+    }
+
     const struct dgraft_snapshot backup = {.position = files->backup, .size = files->backup_bytes};
     dgraft_snapshot_name(files->backup, file);
     folder->first.log_time_ns = dgraft_stored_snapshot_time(fs, dgraft_archive_path(folder->path, file, path), &backup);
@@ -57,6 +61,50 @@ enum dgraft_status dgraft_stored_read_folder(struct dgraft_fs *fs, const char *r
         folder->last.log_time_ns = folder->first.log_time_ns;
     }
     return DGRAFT_OK;
+}
+
+/* In one log, an entry never has a later time than one after it. */
+static size_t find_history(const struct stored_folders *folders, size_t place)
+{
+    const struct dgraft_log_point begin = folders->items[place].begin;
+    for (size_t i = place; i-- > 0;) {
+        const struct stored_folder *older = &folders->items[i];
+        if (folders->names[i].fingerprint == folders->names[place].fingerprint && older->files.last.sequence != 0) {
+            const bool is_set_back =
+                begin.position.index <= older->last.position.index && begin.log_time_ns > older->last.log_time_ns;
+            return is_set_back ? place : older->history;
+        }
+    }
+
+    const bool follows = place > 0 && folders->names[place - 1].fingerprint == folders->names[place].fingerprint;
+    return follows ? folders->items[place - 1].history : place;
+}
+
+enum dgraft_status dgraft_stored_read_folders(struct dgraft_fs *fs, const char *root, struct stored_folders *folders,
+                                              struct dgraft_why *why)
+{
+    struct archive_list list = {.count = 0};
+    enum dgraft_status status = dgraft_archive_list(fs, root, &list, why);
+    *folders = (struct stored_folders){.items = calloc(list.count + 1, sizeof *folders->items), .names = list.names};
+    if (status == DGRAFT_OK && folders->items == NULL) {
+        return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
+    }
+
+    /* The archiver gives a piece to the older folder first, so in this order that never seems to lag. */
+    for (size_t i = list.count; status == DGRAFT_OK && i-- > 0;) {
+        status = dgraft_stored_read_folder(fs, root, list.names[i].text, &folders->items[i], why);
+    }
+    for (; status == DGRAFT_OK && folders->count < list.count; folders->count++) {
+        folders->items[folders->count].history = find_history(folders, folders->count);
+    }
+    return status;
+}
+
+void dgraft_stored_free_folders(struct stored_folders *folders)
+{
+    free(folders->items);
+    free(folders->names);
+    *folders = (struct stored_folders){.count = 0};
 }
 
 static bool begins_in_time(const struct stored_folder *folder, const struct dgraft_stored_source *source)
@@ -102,43 +150,63 @@ static enum dgraft_status refuse_empty(const char *path, struct dgraft_why *why)
                           path);
 }
 
-/* Chooses the folder that goes furthest. Two folders get the same pieces for a while, so in a copy the older one may. */
-static enum dgraft_status choose_end(struct choice *choice, struct dgraft_why *why)
+static enum dgraft_status refuse_rivals(const char *root, const struct stored_folders *folders, size_t older,
+                                        size_t newer, struct dgraft_why *why)
 {
-    const char *root = choice->source->path;
-    const uint64_t fingerprint = choice->list.names[choice->list.count - 1].fingerprint;
-    dgraft_index known = 0; /* the newest entry that the files have, or show to exist */
-    bool lacks_end = false;
+    return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
+                          "%.200s has two histories that reach that index; name the folder that you mean: %s, which "
+                          "ends with entry %" PRIu64 ", or the later %s, which ends with entry %" PRIu64,
+                          root, folders->names[older].text, folders->items[older].last.position.index,
+                          folders->names[newer].text, folders->items[newer].last.position.index);
+}
 
-    for (size_t i = choice->list.count; i-- > 0;) {
-        const struct archive_name *name = &choice->list.names[i];
-        struct stored_folder folder;
-        const enum dgraft_status status = dgraft_stored_read_folder(choice->fs, root, name->text, &folder, why);
-        if (status != DGRAFT_OK) {
-            return status;
-        }
-
-        const bool has_choice = choice->chosen.path[0] != '\0';
-        const bool goes_further = archive_folder_is_complete(&folder.files) &&
-                                  folder.last.position.index > choice->chosen.last.position.index;
-        if (has_choice && (!goes_further || name->fingerprint != name[1].fingerprint)) {
-            break;
-        }
-
-        known = dgraft_max(known, dgraft_max(name->begin, folder.files.backup.index));
-        known = dgraft_max(known, folder.last.position.index);
-        lacks_end = lacks_end || archive_folder_has_hole(&folder.files) || name->fingerprint != fingerprint;
-        if (goes_further) {
-            choice->chosen = folder;
+/* Returns the complete folder that goes furthest in the newest history that has one; `count`: there is none. That need
+ * not be the newest folder: two get the same pieces for a while, and two archivers may share a copy. */
+static size_t find_furthest(const struct stored_folders *folders)
+{
+    const struct stored_folder *items = folders->items;
+    size_t best = folders->count;
+    for (size_t i = folders->count; i-- > 0;) {
+        if (archive_folder_is_complete(&items[i].files) &&
+            (best == folders->count || (items[i].history == items[best].history &&
+                                        items[i].last.position.index > items[best].last.position.index))) {
+            best = i;
         }
     }
+    return best;
+}
 
-    if (choice->chosen.path[0] == '\0') {
+/* Returns whether a folder has an entry after the chosen one's end, or shows that there is one. */
+static bool shows_more(const struct stored_folders *folders, size_t place, size_t chosen)
+{
+    const struct stored_folder *folder = &folders->items[place];
+    if (folder->history != folders->items[chosen].history) {
+        return place > chosen;
+    }
+
+    const dgraft_index known = dgraft_max(folders->names[place].begin, folder->files.backup.index);
+    return dgraft_max(known, folder->last.position.index) > folders->items[chosen].last.position.index ||
+           (place >= chosen && archive_folder_has_hole(&folder->files));
+}
+
+/* A cluster that is shorter than an earlier one was not restored from its end, and may be empty by mistake. */
+static enum dgraft_status choose_end(const char *root, const struct stored_folders *folders, size_t *chosen,
+                                     struct dgraft_why *why)
+{
+    if ((*chosen = find_furthest(folders)) == folders->count) {
         return refuse_empty(root, why);
     }
-    if (lacks_end || choice->chosen.last.position.index < known) {
-        return refuse_after(root, choice->chosen.last, ", because a piece or a backup after it is missing or damaged",
-                            why);
+
+    const struct stored_folder *end = &folders->items[*chosen];
+    for (size_t i = folders->count; i-- > 0;) {
+        const struct stored_folder *other = &folders->items[i];
+        if (shows_more(folders, i, *chosen)) {
+            return refuse_after(root, end->last, ", because a piece or a backup after it is missing or damaged", why);
+        }
+        if (other->history != end->history && archive_folder_is_complete(&other->files) &&
+            other->last.position.index >= end->last.position.index) {
+            return refuse_rivals(root, folders, i, *chosen, why);
+        }
     }
     return DGRAFT_OK;
 }
@@ -153,47 +221,34 @@ static enum dgraft_status refuse_gap(const char *root, struct dgraft_log_point b
     return DGRAFT_STATUS_NOT_FOUND;
 }
 
-static enum dgraft_status choose_point(struct choice *choice, struct dgraft_why *why)
+static enum dgraft_status choose_point(const struct dgraft_stored_source *source, const struct stored_folders *folders,
+                                       size_t *chosen, struct dgraft_why *why)
 {
-    const struct dgraft_stored_source *source = choice->source;
     struct dgraft_log_point before = {{0, 0}, 0}; /* the nearest points that can be restored */
     struct dgraft_log_point after = {{0, 0}, 0};
-    const struct archive_name *chosen = NULL;
+    *chosen = folders->count;
 
-    for (size_t i = choice->list.count; i-- > 0;) {
-        const struct archive_name *name = &choice->list.names[i];
-        struct stored_folder folder;
-        if (chosen != NULL && name->fingerprint == chosen->fingerprint) {
+    for (size_t i = folders->count; i-- > 0;) {
+        const struct stored_folder *folder = &folders->items[i];
+        if (!archive_folder_is_complete(&folder->files)) {
             continue;
         }
-        const enum dgraft_status status = dgraft_stored_read_folder(choice->fs, source->path, name->text, &folder, why);
-        if (status != DGRAFT_OK) {
-            return status;
-        }
-
-        if (!archive_folder_is_complete(&folder.files)) {
-            continue;
-        }
-        if (!begins_in_time(&folder, source)) {
-            after = folder.first;
-        } else if (!reaches_limit(&folder, source)) {
-            before = folder.last.position.index > before.position.index ? folder.last : before;
-        } else if (chosen == NULL) {
-            chosen = name;
-            choice->chosen = folder;
-        } else {
-            return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
-                                  "two clusters in %.200s have that point; name the folder of the one that you mean: "
-                                  "%s or %s",
-                                  source->path, name->text, chosen->text);
+        if (!begins_in_time(folder, source)) {
+            after = folder->first;
+        } else if (!reaches_limit(folder, source)) {
+            before = folder->last.position.index > before.position.index ? folder->last : before;
+        } else if (*chosen == folders->count) {
+            *chosen = i;
+        } else if (folder->history != folders->items[*chosen].history) {
+            return refuse_rivals(source->path, folders, i, *chosen, why);
         }
     }
 
-    if (chosen != NULL) {
+    if (*chosen != folders->count) {
         return DGRAFT_OK;
     }
     if (after.position.index == 0) {
-        return choose_end(choice, why);
+        return choose_end(source->path, folders, chosen, why);
     }
     return before.position.index == 0 ? refuse_before(source->path, after, why)
                                       : refuse_gap(source->path, before, after, why);
@@ -206,19 +261,18 @@ enum dgraft_status dgraft_stored_choose_folder(struct dgraft_fs *fs, struct dgra
         return DGRAFT_OK;
     }
 
-    struct choice choice = {.fs = fs, .source = source};
-    enum dgraft_status status = dgraft_archive_list(fs, source->path, &choice.list, why);
-    if (status == DGRAFT_OK && choice.list.count == 0) {
-        status = refuse_empty(source->path, why);
-    } else if (status == DGRAFT_OK) {
-        status = has_limit(source) ? choose_point(&choice, why) : choose_end(&choice, why);
-    }
-    free(choice.list.names);
-
+    struct stored_folders folders;
+    size_t chosen = 0;
+    enum dgraft_status status = dgraft_stored_read_folders(fs, source->path, &folders, why);
     if (status == DGRAFT_OK) {
-        memcpy(path, choice.chosen.path, ARCHIVE_PATH_BYTES);
-        source->path = path;
+        status = has_limit(source) ? choose_point(source, &folders, &chosen, why)
+                                   : choose_end(source->path, &folders, &chosen, why);
     }
+    if (status == DGRAFT_OK) {
+        source->path = memcpy(path, folders.items[chosen].path, ARCHIVE_PATH_BYTES);
+    }
+
+    dgraft_stored_free_folders(&folders);
     return status;
 }
 
@@ -242,8 +296,8 @@ enum dgraft_status dgraft_stored_judge_folder(const struct stored_folder *folder
     const bool was_read = status == DGRAFT_OK || status == DGRAFT_STATUS_DAMAGED || status == DGRAFT_STATUS_NOT_FOUND;
     if (was_read && state->base == 0 && source->backup == NULL) {
         return dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND,
-                              "the backup in %.200s is damaged; use another copy of the archive, or the folder before "
-                              "this one",
+                              "the backup in %.200s is damaged; use another copy of the archive. An older folder "
+                              "gives only an earlier state; `raftctl inspect` shows how far each reaches",
                               folder->path);
     }
     if (status != DGRAFT_OK) {
@@ -288,18 +342,12 @@ enum dgraft_status dgraft_stored_see_archive(struct dgraft_fs *fs, const char *f
         return DGRAFT_OK; /* the folder was taken out of its archive */
     }
 
-    /* A cluster goes furthest in its last folder that has a piece. */
     enum dgraft_status status = DGRAFT_OK;
-    uint64_t seen = 0;
-    for (size_t i = list.count; i-- > 0 && status == DGRAFT_OK;) {
-        const struct archive_name *name = &list.names[i];
+    for (size_t i = 0; i < list.count && status == DGRAFT_OK; i++) {
         struct stored_folder other;
-        if (name->fingerprint != seen) {
-            status = dgraft_stored_read_folder(fs, root, name->text, &other, why);
-            dgraft_log_point_raise(&state->end, (struct dgraft_position){name->begin, 0}, 0);
-            dgraft_log_point_raise(&state->end, other.last.position, other.last.log_time_ns);
-            seen = other.files.last.sequence != 0 ? name->fingerprint : 0;
-        }
+        status = dgraft_stored_read_folder(fs, root, list.names[i].text, &other, why);
+        dgraft_log_point_raise(&state->end, (struct dgraft_position){list.names[i].begin, 0}, 0);
+        dgraft_log_point_raise(&state->end, other.last.position, other.last.log_time_ns);
     }
 
     free(list.names);

@@ -13,16 +13,31 @@
 struct stored_folder {
     char path[ARCHIVE_PATH_BYTES];
     struct archive_folder files;
+    struct dgraft_log_point begin; /* its log begins after this entry; all zero: unknown */
     struct dgraft_log_point first; /* its backup */
     struct dgraft_log_point last;  /* before its first hole */
+    /* In a list: folders with the same number agree on every entry. Another cluster has another number, and so does one
+     * whose only voter got an old copy of its directory back. */
+    size_t history;
+};
+
+struct stored_folders {
+    struct stored_folder *items; /* the oldest first */
+    struct archive_name *names;  /* one for each */
+    size_t count;
 };
 
 /* Reads a folder; with `name` NULL, the one at `root` itself. Returns as dgraft_archive_read_folder. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_stored_read_folder(struct dgraft_fs *fs, const char *root, const char *name,
                                                              struct stored_folder *folder, struct dgraft_why *why);
 
+/* Reads all folders of an archive. Free them after a failure, too. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_stored_read_folders(struct dgraft_fs *fs, const char *root,
+                                                              struct stored_folders *folders, struct dgraft_why *why);
+void dgraft_stored_free_folders(struct stored_folders *folders);
+
 /* If the source's `path` is an archive, replaces it by `path`, to which it writes the newest folder that has the wanted
- * point. Returns OK, also for any other source; NOT_FOUND if no folder has that point; FOREIGN if two clusters do. */
+ * point. Returns OK, also for any other source; NOT_FOUND if no folder has that point; FOREIGN if two histories do. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_stored_choose_folder(struct dgraft_fs *fs,
                                                                struct dgraft_stored_source *source,
                                                                char path[ARCHIVE_PATH_BYTES], struct dgraft_why *why);

@@ -13,8 +13,7 @@
 /* A log that begins with segment 1 begins with entry 1, so a folder looks as if that segment had been dropped. */
 #define ARCHIVE_FIRST_PIECE 2u
 
-#define ARCHIVE_DAMAGE_REMEDY                                                                                          \
-    "copy the archive again. Otherwise the points from there to the next backup cannot be restored"
+#define ARCHIVE_DAMAGE_REMEDY "copy the archive again. Otherwise the points from there to the next backup may be lost"
 
 #define ARCHIVE_NAME_BYTES 56u
 

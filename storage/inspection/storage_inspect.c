@@ -179,9 +179,12 @@ static enum dgraft_status inspect_segments(struct dgraft_inspect_pass *pass, con
         return dgraft_why_errno(pass->why, &pass->disk, "read", "", -ENOMEM);
     }
 
+    /* A folder of an archive gets its snapshot after its log. */
+    const bool awaits_snapshot = pass->summary->term == DGRAFT_ARCHIVE_TERM && pass->summary->snapshot.index == 0;
+    const bool may_begin_later = pass->summary->snapshot.index != 0 || pass->log.open || awaits_snapshot;
     enum dgraft_status status = read_headers(pass, segments, sequences, count);
     for (size_t i = 0; i < count && status == DGRAFT_OK; i++) {
-        const bool dropped = i == 0 && (pass->summary->snapshot.index != 0 || pass->log.open); /* it may begin later */
+        const bool dropped = i == 0 && may_begin_later;
         const uint64_t expected = i > 0 ? sequences[i - 1] + 1 : dropped ? sequences[0] : 1;
         pass->log.open = pass->log.open || (dropped && sequences[0] != 1);
         if (sequences[i] != expected) {
@@ -191,7 +194,7 @@ static enum dgraft_status inspect_segments(struct dgraft_inspect_pass *pass, con
         status = dgraft_inspect_segment(pass, &segments[i]);
     }
 
-    if (status == DGRAFT_OK && has_hole(pass) && !is_repaired(pass)) {
+    if (status == DGRAFT_OK && !awaits_snapshot && has_hole(pass) && !is_repaired(pass)) {
         char path[DGRAFT_DISK_PATH_BYTES];
         dgraft_disk_path(&pass->disk, "", path);
         dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_DAMAGE,

@@ -169,7 +169,7 @@ void dgraft_feed_take_request(struct feed *feed, const struct feed_facts *facts,
     const struct reply reply = reply_to(feed->base->driver, request);
     struct feed_request asked;
     if (!dgraft_feed_request_decode(request->request.payload, request->request.payload_bytes, &asked)) {
-        dgraft_feed_refuse(reply, CALLER_REJECTED, "a request for the log has 24 bytes, and asks for 4 KiB to 1 MiB");
+        dgraft_feed_refuse(reply, CALLER_REJECTED, "a request for the log has 32 bytes, and asks for 4 KiB to 1 MiB");
         return;
     }
     if (dgraft_sender_is_answering(feed->sender, &reply.to, &reply.answer) || turn_down(feed, facts, reply, &asked)) {

@@ -81,6 +81,33 @@ static void answer_from_storage(struct feed *feed, const struct feed_facts *fact
     answer_page(feed, facts, waiter, (struct log_read){.count = is_whole ? read.count : 0, .bytes = size});
 }
 
+/* Returns false after a refusal. The entry just before the log's first one can no longer be compared. */
+static bool admit_cursor(struct feed *feed, const struct feed_waiter *waiter)
+{
+    const struct feed_request *asked = &waiter->asked;
+    const struct log_cache_slot *slot = dgraft_log_cache_at(&feed->log->cache, asked->after);
+    struct dgraft_record record = {.log_time_ns = asked->time_ns};
+    struct dgraft_why why;
+    enum dgraft_status status = DGRAFT_OK;
+    if (asked->time_ns == 0 || asked->after == 0) {
+        return true;
+    }
+
+    if (slot == NULL || slot->record == NULL ||
+        dgraft_record_decode_header(slot->record, DGRAFT_RECORD_HEADER_BYTES, &record) != DGRAFT_ACCEPT) {
+        status = dgraft_log_read_header(feed->log, asked->after, &record, &why);
+    }
+    if (status != DGRAFT_OK && status != DGRAFT_STATUS_GONE) {
+        refuse_records(feed, waiter->reply, status, &why);
+        return false;
+    }
+    if (status == DGRAFT_OK && record.log_time_ns != asked->time_ns) {
+        dgraft_feed_refuse(waiter->reply, CALLER_GAP, FEED_SET_BACK_TEXT);
+        return false;
+    }
+    return true;
+}
+
 void dgraft_feed_answer_records(struct feed *feed, const struct feed_facts *facts, const struct feed_waiter *waiter)
 {
     const struct feed_request *asked = &waiter->asked;
@@ -88,6 +115,10 @@ void dgraft_feed_answer_records(struct feed *feed, const struct feed_facts *fact
     if (health->poisoned || health->damage.reported ||
         !dgraft_bytes_reserve(&feed->page, FEED_ANSWER_BYTES + asked->size)) {
         reply_text(waiter->reply, DGRAFT_CLIENT_BUSY, "");
+        return;
+    }
+
+    if (!admit_cursor(feed, waiter)) {
         return;
     }
 

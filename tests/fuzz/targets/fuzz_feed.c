@@ -3,7 +3,7 @@
  * (4 to 7). Numbers and sized bytes are those of input_reader.h:
  *
  *   0     request   sized payload
- *   1, 2  request   client, sequence, after, offset u8, size; an odd variant names another cluster
+ *   1, 2  request   client, sequence, after, offset u8, size; the variant has the time, and a bit for another cluster
  *   3     a put of 200 bytes for each variant
  *   4     the next answer to the archiver gets a patch: offset u16, sized bytes; with an odd variant it ends there
  *   5     a backup
@@ -38,6 +38,7 @@ static void ask(struct input *input, dgraft_node_id node, unsigned variant)
     struct feed_request request = {.fingerprint = variant % 2};
     uint8_t payload[FEED_LOG_REQUEST_BYTES];
     request.after = input_number(input);
+    request.time_ns = variant >> 1;
     request.offset = 16u * input_byte(input);
     request.size = (uint32_t)(FEED_PAGE_BYTES_MIN * input_number(input));
     dgraft_feed_request_encode(&request, payload);

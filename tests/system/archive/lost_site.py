@@ -66,15 +66,17 @@ class Sqlite:
     def commit(self, number):
         script = f"""BEGIN IMMEDIATE; CREATE TABLE IF NOT EXISTS row (n INTEGER PRIMARY KEY, value, bulk);
             DELETE FROM row WHERE n = {number - WINDOW};
-            REPLACE INTO row VALUES ({number}, '{value_of(number)}', randomblob(50000)); COMMIT;
-            PRAGMA dgraft_status"""
+            REPLACE INTO row VALUES ({number}, '{value_of(number)}', randomblob(50000)); COMMIT"""
         done = subprocess.run(["env", f"LD_PRELOAD={BUILD}/tools/sqlite/libdgraft_sqlite_preload.so", "sqlite3", "-bail",
                                f"m{random.randint(1, 3)}", ".timeout 10000", script], cwd=self.site.directory,
                               capture_output=True, text=True)
-        return done.returncode == 0 and json.loads(done.stdout)["applied"]
+        return done.returncode == 0
 
     def write(self, number):
-        return until("a commit", lambda: self.commit(number))
+        """A commit does not tell its index, but a backup after it does."""
+        until("a commit", lambda: self.commit(number))
+        return until("an index", lambda: json.loads(self.site.ask("backup", "index.backup", "--json"))["index"],
+                     despite=(AssertionError, ValueError))
 
     def restore(self, source, *point):
         run(TOOL, "restore", source, "new.db", "--id", 1, *point, cwd=self.site.directory)

@@ -5,6 +5,7 @@ import json
 import os
 import shutil
 import signal
+import time
 import unittest
 
 from archive_rig import RAFTD, Site
@@ -90,13 +91,13 @@ class Archive(unittest.TestCase):
         self.assertEqual(site.keys(site.archive), {"large": large, "small": "value"})
 
     def load_much(self, mib):
-        rows = [json.dumps({"key": "filler", "value": "x" * 16384})] * 64 * mib
+        rows = [json.dumps({"key": f"filler{i}", "value": "x" * 4096}) for i in range(256)] * mib
         (self.site.directory / "much").write_text("\n".join(rows) + "\n")
         self.site.ask("load", "--json", "much")
 
     def test_a_pause_within_the_long_tail_leaves_no_gap_and_a_longer_one_is_reported(self):
         site = self.site
-        site.found(1, "--snapshot-every", 500, "--snapshot-tail", 1)
+        site.found(1, "--snapshot-every", 1000)
         site.start_archiver(*QUICK)
         site.await_entry(site.put("first"))
         for mib, gaps in (20, 0), (60, 1):
@@ -138,25 +139,94 @@ class Archive(unittest.TestCase):
         site = self.site
         site.found(1)
         site.put("key")
-        site.start_archiver(*QUICK, "--backup-every", "200ms")
-        until("three backups", lambda: len(list(site.archive.glob("*/snapshot-*"))) >= 3)
+        site.start_archiver(*QUICK, "--backup-every", "1s")
+        until("two backups", lambda: len(list(site.archive.glob("*/snapshot-*"))) >= 2)
         site.archiver.send_signal(signal.SIGINT)
         self.assertEqual(site.archiver.wait(), 0)
-        first = site.folders()[0]
-        backups = {path: path.read_bytes() for path in sorted(site.archive.glob("*/snapshot-*"))[1:]}
-        for folder in site.folders()[1:]:
-            if not list(folder.glob("snapshot-*")):
-                shutil.rmtree(folder)
-        for path, whole in backups.items():
-            path.write_bytes(whole.replace(b"value", b"valve"))
+        first, *later = site.folders()
+        for path in (path for folder in later for path in folder.glob("snapshot-*")):
+            path.write_bytes(path.read_bytes().replace(b"value", b"valve"))
+        site.nodes[1].pause()  # or a new folder would be the successor
 
-        site.start_archiver(*QUICK, "--keep", "100ms")
+        site.start_archiver(*QUICK, "--keep", "1s")
         until("the complaint", lambda: "is damaged, so the folders before it are kept" in site.archiver.log())
         self.assertTrue(first.exists())
-        for path, whole in backups.items():
-            path.write_bytes(whole)
+        site.nodes[1].resume()
         until("the deletion", lambda: len(site.folders()) == 1)
         self.assertEqual(list(site.keys(site.archive)), ["key"])
+
+    def test_periods_need_a_unit(self):
+        self.assertIn("needs a unit", self.site.raftctl("archive", "a", "--keep", 7, code=2))
+
+    def test_it_leaves_a_folder_that_is_damaged_while_it_runs(self):
+        site = self.site
+        site.found(1)
+        site.start_archiver(*QUICK)
+        site.await_entry(1)
+        site.await_entry(site.put("early"))
+        site.await_entry(site.put("late"))
+        next(path for path in site.folders()[0].glob("log-*") if b"early" in path.read_bytes()).write_bytes(b"cut")
+        until("the gap", lambda: site.metric("gaps_total") == 1)
+        site.await_entry(site.put("last"))
+        self.assertEqual(list(site.keys(site.archive)), ["early", "last", "late"])
+
+    def put_copy_back(self, new_puts):
+        """The archiver sees the member again only after these puts, which get the indexes of those that it has."""
+        site = self.site
+        site.found(1)
+        site.start_archiver(*QUICK)
+        site.await_entry(site.put("base"))
+        site.nodes[1].stop()
+        shutil.copytree(site.directory / "n1", site.directory / "copy")
+        site.start(1)
+        old = site.await_entry([site.put(f"old{i}") for i in range(2)][-1])
+        self.assertEqual(site.archiver.stop(), 0)
+        site.nodes[1].stop()
+        shutil.rmtree(site.directory / "n1")
+        (site.directory / "copy").rename(site.directory / "n1")
+        site.start(1)
+        for i in range(new_puts):
+            site.put(f"new{i}")
+        site.start_archiver(*QUICK)
+        until("a current archive", lambda: site.get("health")[0] == 200)
+        self.assertEqual(site.metric("gaps_total"), 1)
+        self.assertEqual(list(site.keys(site.folders()[1])), ["base", *(f"new{i}" for i in range(new_puts))])
+        self.assertEqual(list(site.keys(site.folders()[0], "--to", old)), ["base", "old0", "old1"])
+
+    def test_a_member_that_was_set_back_and_is_shorter(self):
+        self.put_copy_back(1)
+        self.assertIn("name the folder", self.site.restore("new", self.site.archive, code=1))
+
+    def test_a_member_that_was_set_back_and_is_as_long(self):
+        self.put_copy_back(2)
+
+    def test_a_member_that_was_set_back_and_is_longer(self):
+        self.put_copy_back(3)
+        self.assertEqual(list(self.site.keys(self.site.archive)), ["base", "new0", "new1", "new2"])
+
+    def test_folders_without_a_backup_and_those_of_a_second_archiver(self):
+        site = self.site
+        site.found(1)
+        site.start_archiver(*QUICK)
+        site.await_entry(1)
+        first, site.archive = site.archive, site.directory / "second"
+        running = site.archiver, site.url
+        until("a later second", lambda start=int(time.time()): time.time() > start + 1)
+        site.start_archiver(*QUICK, "--backup-every", "1s")
+        until("two backups", lambda: len(list(site.archive.glob("*/snapshot-*"))) >= 2)
+        site.await_entry(site.put("both"))
+        site.archiver.stop()
+        site.archiver, site.url = running
+        site.await_entry(site.put("first"))
+        site.archiver.stop()
+        for folder in site.folders():
+            shutil.copytree(folder, first / folder.name)
+        self.assertEqual(list(site.keys(first)), ["both", "first"])
+
+        for path in sorted(site.archive.glob("*/snapshot-*"))[1:]:
+            path.unlink()
+        self.assertIn("PUT both", site.raftctl("log", site.archive))
+        self.assertEqual(site.inspect(site.archive)["summary"][0]["verdict"], "incomplete")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-/* Deletes the folders that the keeping time no longer needs (archiver.h).
+/* Checks the newest folder, and deletes those that the keeping time no longer needs (archiver.h).
  *
  * A folder expires when its last piece is older than that time, by the archive's own clock, so a jump of the time of
  * day shortens nothing. A folder with a backup is deleted only if a *successor* of its cluster is intact: the oldest
@@ -8,7 +8,6 @@
 
 #include <errno.h>
 #include <file_names.h>
-#include <stdlib.h>
 #include <stored_archive.h>
 
 #define LOOK_AGAIN_NS (3600 * NS_PER_S) /* after a failure, or if nothing is about to expire */
@@ -16,8 +15,7 @@
 struct sweep {
     struct archiver *archiver;
     struct dgraft_fs *fs;
-    struct archive_list list;
-    struct stored_folder *folders; /* one for each name */
+    struct stored_folders list;
     struct archive_tip tip;
     uint64_t run_ns;
     const struct stored_folder *verified; /* the successor that was read last, and whether it is intact */
@@ -28,7 +26,7 @@ static bool has_expired(const struct sweep *sweep, size_t place)
 {
     const bool is_in_use =
         place + 1 == sweep->list.count || sweep->list.names[place].time_s >= sweep->tip.in_use_from_s;
-    const uint64_t age_ns = dgraft_sub_or_zero(sweep->run_ns, sweep->folders[place].files.last.run_ns);
+    const uint64_t age_ns = dgraft_sub_or_zero(sweep->run_ns, sweep->list.items[place].files.last.run_ns);
     return !is_in_use && age_ns >= sweep->archiver->options.keep_ns;
 }
 
@@ -38,8 +36,8 @@ static const struct stored_folder *find_successor(const struct sweep *sweep, siz
     const struct stored_folder *successor = NULL;
     for (size_t i = place + 1; i < sweep->list.count; i++) {
         if (sweep->list.names[i].fingerprint == sweep->list.names[place].fingerprint &&
-            archive_folder_is_complete(&sweep->folders[i].files)) {
-            successor = &sweep->folders[i];
+            archive_folder_is_complete(&sweep->list.items[i].files)) {
+            successor = &sweep->list.items[i];
             if (!has_expired(sweep, i)) {
                 break;
             }
@@ -48,19 +46,44 @@ static const struct stored_folder *find_successor(const struct sweep *sweep, siz
     return successor;
 }
 
+/* Returns OK, DAMAGED, or why it cannot be read. */
+static enum dgraft_status verify_folder(struct dgraft_fs *fs, const struct stored_folder *folder)
+{
+    struct archive_view view;
+    struct dgraft_inspect_summary summary;
+    const struct dgraft_inspect_visitor silent = {.context = NULL};
+    if (!archive_folder_is_complete(&folder->files) || archive_folder_has_hole(&folder->files)) {
+        return DGRAFT_STATUS_DAMAGED;
+    }
+
+    const enum dgraft_status status =
+        dgraft_inspect(dgraft_archive_view(&view, fs, folder->files.newest), folder->path, &silent, &summary, NULL);
+    return status == DGRAFT_OK && (summary.damages != 0 || summary.snapshot.index == 0) ? DGRAFT_STATUS_DAMAGED
+                                                                                        : status;
+}
+
+void archive_scrub(struct archiver *archiver)
+{
+    struct dgraft_fs *fs = archiver->options.system->fs;
+    const struct archive_tip tip = archiver_tip(archiver);
+    struct stored_folder folder;
+    if (tip.is_open && tip.is_complete &&
+        dgraft_stored_read_folder(fs, archiver->options.root, tip.folder.text, &folder, NULL) == DGRAFT_OK &&
+        (folder.last.position.index < tip.last || verify_folder(fs, &folder) == DGRAFT_STATUS_DAMAGED)) {
+        (void)pthread_mutex_lock(&archiver->lock);
+        archiver->damaged = tip.folder;
+        (void)pthread_mutex_unlock(&archiver->lock);
+    }
+}
+
 static bool verify_successor(struct sweep *sweep, const struct stored_folder *folder)
 {
     if (sweep->verified == folder) {
         return sweep->is_intact;
     }
 
-    struct archive_view view;
-    struct dgraft_inspect_summary summary;
-    const struct dgraft_inspect_visitor silent = {.context = NULL};
-    struct dgraft_fs *fs = dgraft_archive_view(&view, sweep->fs, folder->files.newest);
     sweep->verified = folder;
-    sweep->is_intact = dgraft_inspect(fs, folder->path, &silent, &summary, NULL) == DGRAFT_OK && summary.damages == 0 &&
-                       summary.snapshot.index != 0 && !archive_folder_has_hole(&folder->files);
+    sweep->is_intact = verify_folder(sweep->fs, folder) == DGRAFT_OK;
     if (!sweep->is_intact) {
         archiver_log(sweep->archiver, DGRAFT_LOG_ERROR,
                      "%s is damaged, so the folders before it are kept; `raftctl inspect` says more", folder->path);
@@ -108,7 +131,7 @@ static int remove_folder(const struct node_system *system, const char *folder)
 /* Returns whether the folder can no longer be restored. */
 static bool expire_folder(struct sweep *sweep, size_t place)
 {
-    const struct stored_folder *folder = &sweep->folders[place];
+    const struct stored_folder *folder = &sweep->list.items[place];
     const struct stored_folder *successor = find_successor(sweep, place);
     if (!has_expired(sweep, place) ||
         (folder->files.has_snapshot_file && (successor == NULL || !verify_successor(sweep, successor)))) {
@@ -124,20 +147,6 @@ static bool expire_folder(struct sweep *sweep, size_t place)
     return true;
 }
 
-static enum dgraft_status read_folders(struct sweep *sweep, struct dgraft_why *why)
-{
-    const char *root = sweep->archiver->options.root;
-    enum dgraft_status status = dgraft_archive_list(sweep->fs, root, &sweep->list, why);
-    if (status == DGRAFT_OK && (sweep->folders = calloc(sweep->list.count + 1, sizeof *sweep->folders)) == NULL) {
-        status = dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
-    }
-
-    for (size_t i = 0; status == DGRAFT_OK && i < sweep->list.count; i++) {
-        status = dgraft_stored_read_folder(sweep->fs, root, sweep->list.names[i].text, &sweep->folders[i], why);
-    }
-    return status;
-}
-
 struct archive_expiry archive_expire(struct archiver *archiver)
 {
     const struct archiver_options *options = &archiver->options;
@@ -146,13 +155,12 @@ struct archive_expiry archive_expire(struct archiver *archiver)
     struct archive_expiry expiry = {.next_at_ns = now_ns + dgraft_min(LOOK_AGAIN_NS, options->keep_ns)};
     struct dgraft_why why;
     sweep.run_ns = now_ns + sweep.tip.run_offset_ns;
-    if (read_folders(&sweep, &why) != DGRAFT_OK) {
+    if (dgraft_stored_read_folders(sweep.fs, options->root, &sweep.list, &why) != DGRAFT_OK) {
         archiver_log(archiver, DGRAFT_LOG_ERROR, "cannot look for old folders: %s", why.text);
-        sweep.list.count = 0;
     }
 
     for (size_t i = 0; i < sweep.list.count; i++) {
-        const struct stored_folder *folder = &sweep.folders[i];
+        const struct stored_folder *folder = &sweep.list.items[i];
         if (expire_folder(&sweep, i)) {
             continue;
         }
@@ -166,7 +174,6 @@ struct archive_expiry archive_expire(struct archiver *archiver)
         }
     }
 
-    free(sweep.folders);
-    free(sweep.list.names);
+    dgraft_stored_free_folders(&sweep.list);
     return expiry;
 }

@@ -139,7 +139,8 @@ static enum dgraft_status write_piece(const struct archive_writer *writer, struc
 enum dgraft_status archive_writer_append(struct archive_writer *writer, struct archive_records records,
                                          struct dgraft_why *why)
 {
-    enum dgraft_status status = check_room(writer, ARCHIVE_HEAD_BYTES + records.size, why);
+    const uint64_t copies = open_folder_is_open(&writer->older) ? 2 : 1;
+    enum dgraft_status status = check_room(writer, copies * (ARCHIVE_HEAD_BYTES + records.size), why);
 
     /* The older one comes first: the newest may get its backup at any moment, and the older must then reach that. */
     if (status == DGRAFT_OK && open_folder_is_open(&writer->older)) {

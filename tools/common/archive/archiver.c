@@ -97,6 +97,12 @@ static void report_gap(struct archiver *archiver, struct archive_name folder, co
     restart_records(archiver);
 }
 
+static void report_damage(struct archiver *archiver, struct archive_name folder)
+{
+    report_gap(archiver, folder, "its files are missing or damaged");
+    archiver->own_tip.fresh_at_ns = archiver->own_tip.fresh_index = 0;
+}
+
 static enum dgraft_status open_archive(struct archiver *archiver, struct dgraft_why *why)
 {
     struct archive_writer *writer = &archiver->writer;
@@ -116,8 +122,7 @@ static enum dgraft_status open_archive(struct archiver *archiver, struct dgraft_
     if (folder.time_s != 0 && folder.time_s == archiver->ended.time_s) {
         archive_writer_end_folders(writer);
     } else if (folder.time_s != 0 && (has_lost_folder || !open_folder_is_open(&writer->newest))) {
-        report_gap(archiver, folder, "its files are missing or damaged");
-        tip->fresh_at_ns = tip->fresh_index = 0;
+        report_damage(archiver, folder);
     }
 
     archiver->is_open = true;
@@ -181,12 +186,23 @@ static bool begin_folder(struct archiver *archiver, struct dgraft_log_point begi
     return true;
 }
 
+/* A linearizable read gives no entry before one that was committed, unless the cluster has lost that. */
+static bool is_set_back(const struct archiver *archiver)
+{
+    const struct dgraft_log_point cursor = archiver->records.last;
+    return archiver->newest.index < archiver->cursor_at_ask ||
+           (archiver->newest.index == cursor.position.index && archiver->present.log_time_ns != cursor.log_time_ns);
+}
+
 /* Returns false after a failure to write, as the next two do. */
 static bool take_confirmation(struct archiver *archiver)
 {
     const struct open_folder *folder = &archiver->writer.newest;
     if (open_folder_is_open(folder) && folder->name.fingerprint != archiver->fingerprint &&
         !end_at_gap(archiver, "another cluster answers now, as after a restore")) {
+        return false;
+    }
+    if (open_folder_is_open(folder) && is_set_back(archiver) && !end_at_gap(archiver, FEED_SET_BACK_TEXT)) {
         return false;
     }
 
@@ -313,8 +329,12 @@ static void share_tip(struct archiver *archiver)
     if (open_folder_is_open(folder) && !folder->is_complete && archiver->backed_up.time_s == folder->name.time_s) {
         archive_writer_note_backup(writer, archiver->backup_bytes);
     }
+    const bool is_damaged = open_folder_is_open(folder) && archiver->damaged.time_s == folder->name.time_s;
     (void)pthread_mutex_unlock(&archiver->lock);
 
+    if (is_damaged) {
+        report_damage(archiver, folder->name);
+    }
     if (open_folder_is_open(folder)) {
         update_age(archiver);
         tip->folder = folder->name;

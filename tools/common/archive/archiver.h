@@ -2,7 +2,7 @@
  * threads, and share only the *tip*:
  *
  *   the follower   asks for the log, and writes pieces. It never waits for anything but its own small writes
- *   the upkeep     stores backups and deletes old folders, which may take hours
+ *   the upkeep     stores backups, and checks and deletes folders, which may take hours
  *
  * The follower also asks for "now", which is a linearizable read, each second and before each piece. An answer is a
  * *confirmation*: once the archive has that entry, it holds every write that was confirmed before the question.
@@ -10,7 +10,7 @@
  *   archiver.c           when pieces are written and folders begin, and the age
  *   archiver_requests.c  the requests to the cluster
  *   archive_backup.c     compares a backup with the log, and stores it
- *   archive_expiry.c     deletes old folders */
+ *   archive_expiry.c     checks the newest folder, and deletes old ones */
 #ifndef ARCHIVER_H
 #define ARCHIVER_H
 
@@ -95,6 +95,7 @@ struct archiver {
     struct archive_name ended; /* the last folder that cannot be continued; that was reported */
 
     struct archiver_request for_present;
+    dgraft_index cursor_at_ask; /* when that request began */
     struct archiver_request for_page;
     dgraft_time_ns remind_at_ns;
     uint32_t page_bytes;
@@ -115,6 +116,7 @@ struct archiver {
     struct archive_tip tip;
     struct archive_name backed_up; /* the folder that has got its backup last */
     uint64_t backup_bytes;
+    struct archive_name damaged; /* the folder that the upkeep has found so */
 };
 
 /* archiver.c */
@@ -183,6 +185,9 @@ struct archive_expiry {
 
 /* Deletes the folders that `keep_ns` no longer needs, and logs why it cannot. */
 struct archive_expiry archive_expire(struct archiver *archiver);
+
+/* Reads all of the newest folder, if it is complete. If it is damaged, the follower begins another one. */
+void archive_scrub(struct archiver *archiver);
 
 static inline dgraft_time_ns archiver_clock_ns(const struct archiver *archiver)
 {

@@ -82,6 +82,7 @@ dgraft_time_ns archiver_ask(struct archiver *archiver)
         const struct feed_request asked = {.after = FEED_NOW, .size = FEED_PAGE_BYTES_MIN};
         for_present->request = make_request(for_present, &asked, CLIENT_LEADER);
         for_present->next_at_ns = archiver->now_ns + PRESENT_EVERY_NS;
+        archiver->cursor_at_ask = archiver->records.last.position.index;
         begin_request(archiver, for_present);
     }
 
@@ -89,6 +90,7 @@ dgraft_time_ns archiver_ask(struct archiver *archiver)
     if (follows && is_due(archiver, for_page)) {
         const struct feed_request asked = {.fingerprint = archiver->writer.newest.name.fingerprint,
                                            .after = archiver->records.last.position.index,
+                                           .time_ns = archiver->records.last.log_time_ns,
                                            .offset = (uint32_t)archiver->records.part_bytes,
                                            .size = archiver->page_bytes};
         for_page->request = make_request(for_page, &asked, CLIENT_LEADER);
@@ -124,8 +126,8 @@ static enum archiver_answer read_present(struct archiver *archiver, const struct
     const struct client_outcome *outcome = &request->outcome;
     if (outcome->state != CLIENT_DONE && request->history.declined_since_ns != 0) {
         (void)snprintf(why, ARCHIVER_TEXT_BYTES,
-                       "the leader declines to send its log: %s. It needs dgraft 0.10.0 or later (0.9.0 cannot be "
-                       "archived: upgrade the members), `admin` on, and the clients' key",
+                       "the leader declines to send its log. It needs dgraft 0.10.0 or later (0.9.0 cannot be "
+                       "archived: upgrade the members), `admin` on, and the clients' key. Its answer: %s",
                        outcome->why);
         return ARCHIVER_FAILED;
     }

@@ -139,7 +139,7 @@ void point_print(FILE *stream, struct dgraft_fs *fs, const struct dgraft_stored_
     if (state->dropped.position.index != 0) {
         (void)fprintf(stream, "  first dropped  entry %" PRIu64 ", %s\n", state->dropped.position.index,
                       both_times(state->dropped.log_time_ns, text));
-    } else if (state->applied.index < state->end.position.index) {
+    } else if (state->applied.index < state->end.position.index && state->summary.term != DGRAFT_ARCHIVE_TERM) {
         (void)fprintf(stream, "  first dropped  entry %" PRIu64 ", which the log lacks\n", state->applied.index + 1);
     } else {
         (void)fputs("  first dropped  none: the files end there\n", stream);

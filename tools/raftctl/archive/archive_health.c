@@ -20,7 +20,7 @@ static const char *find_cause(const struct archive_tip *tip)
         return tip->problem;
     }
     if (tip->is_open && !tip->is_complete) {
-        return "its newest folder has no backup yet";
+        return "its newest folder has no backup yet; if that lasts, the archiver's log says why";
     }
     return tip->reaches_leader ? "the archiver does not keep up; check its disk and its link"
                                : "no leader has answered yet";

@@ -1,4 +1,4 @@
-/* Fetches the backup of each new folder beside the log, and deletes old folders (archive_service.h). */
+/* Fetches the backup of each new folder beside the log, and checks and deletes folders (archive_service.h). */
 #include "archive_service.h"
 #include "backup_fetch.h"
 #include "min_max.h"
@@ -13,6 +13,10 @@
 #define RETRY_FIRST_NS NS_PER_S
 #define RETRY_MAX_NS   (300 * NS_PER_S)
 
+/* Checking the newest folder takes one part in so many of the time, and pauses at least this long. */
+#define SCRUB_SHARE  200u
+#define SCRUB_MIN_NS (2 * NS_PER_S)
+
 struct upkeep {
     struct archive_service *service;
     struct archive_backup backup;
@@ -20,6 +24,7 @@ struct upkeep {
     dgraft_time_ns fetch_at_ns;
     dgraft_time_ns retry_ns;
     dgraft_time_ns expire_at_ns;
+    dgraft_time_ns scrub_at_ns;
     struct archive_tip expired; /* as it was at the last look for old folders */
 };
 
@@ -109,6 +114,17 @@ static void tend_old_folders(struct upkeep *upkeep, const struct archive_tip *ti
     atomic_store(&upkeep->service->oldest_ns, expiry.oldest_ns);
 }
 
+static void tend_newest_folder(struct upkeep *upkeep, const struct archive_tip *tip)
+{
+    struct archiver *archiver = &upkeep->service->archiver;
+    const dgraft_time_ns began_ns = archiver_clock_ns(archiver);
+    if (tip->is_complete && began_ns >= upkeep->scrub_at_ns) {
+        archive_scrub(archiver);
+        upkeep->scrub_at_ns =
+            began_ns + dgraft_max(SCRUB_MIN_NS, SCRUB_SHARE * (archiver_clock_ns(archiver) - began_ns));
+    }
+}
+
 void *archive_run_upkeep(void *service)
 {
     struct upkeep upkeep = {.service = service, .retry_ns = RETRY_FIRST_NS};
@@ -118,6 +134,7 @@ void *archive_run_upkeep(void *service)
         const struct archive_tip tip = archiver_tip(&upkeep.service->archiver);
         tend_old_folders(&upkeep, &tip);
         tend_backup(&upkeep, &tip);
+        tend_newest_folder(&upkeep, &tip);
         (void)nanosleep(&pause, NULL);
     }
     return NULL;

@@ -40,6 +40,16 @@ static dgraft_time_ns parse_duration(struct argp_state *state, const char *name,
     return cli_value_amount(state, name, text, CLI_NANOSECONDS_BARE_SECONDS, least_ns, 100 * CLI_YEAR_NS);
 }
 
+/* Days or hours are meant, and a bare number would count as seconds. */
+static dgraft_time_ns parse_period(struct argp_state *state, const char *name, const char *text)
+{
+    const dgraft_time_ns period_ns = parse_duration(state, name, text, NS_PER_S);
+    if (strpbrk(text, "dhmswyDHMSWY") == NULL) {
+        cli_misuse(state, "%s needs a unit, such as %sd or %sh", name, text, text);
+    }
+    return period_ns;
+}
+
 static error_t parse(int key, char *argument, struct argp_state *state)
 {
     struct arguments *arguments = state->input;
@@ -48,10 +58,10 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         arguments->archiver.every_ns = parse_duration(state, "--every", argument, 10 * NS_PER_MS);
         return 0;
     case OPTION_BACKUP_EVERY:
-        arguments->archiver.backup_every_ns = parse_duration(state, "--backup-every", argument, NS_PER_S);
+        arguments->archiver.backup_every_ns = parse_period(state, "--backup-every", argument);
         return 0;
     case OPTION_KEEP:
-        arguments->archiver.keep_ns = parse_duration(state, "--keep", argument, NS_PER_S);
+        arguments->archiver.keep_ns = parse_period(state, "--keep", argument);
         return 0;
     case OPTION_HTTP:
         http_address_option(argument, &arguments->http, state);
@@ -87,7 +97,7 @@ const struct argp command_archive_argp = {
         "or an earlier one."
         "\vThe program must be able to save its state. No write waits for the archiver. If the cluster or DIR fails, "
         "it says so, and keeps trying. /health answers 503 while DIR cannot be written, or is more than a minute "
-        "old (twice --every, if that is longer). " CLI_DURATION_HELP "\n\n"
+        "old (twice --every, if that is longer). Durations look like 300ms, 1.5s, 2m, 1h or 7d.\n\n"
         "Exit code: 0 after SIGTERM or SIGINT; 1 another archiver writes to DIR; 2 misuse.\n\n"
         "Examples:\n"
         "  raftctl archive demo.archive --keep 30d --http 8081 --servers 127.0.0.1:7001",
@@ -172,11 +182,15 @@ static int run_threads(struct archive_service *service, const sigset_t *signals)
     }
 
     watch_age(service, signals);
+    const dgraft_time_ns stopped_ns = archiver_clock_ns(&service->archiver);
     atomic_store(&service->should_stop, true);
     const struct timespec until = {.tv_sec = time(NULL) + STOP_MAX_S};
     if (pthread_timedjoin_np(follower, NULL, &until) != 0) {
         log_line(service, DGRAFT_LOG_WARNING, "stops without its last piece, because the disk hangs");
         return EXIT_FAILURE;
+    }
+    if (archiver_tip(&service->archiver).fresh_at_ns < stopped_ns) {
+        log_line(service, DGRAFT_LOG_WARNING, "stops before it has caught up, so the archive may lack writes");
     }
     return atomic_load(&service->has_failed) ? EXIT_FAILURE : EXIT_SUCCESS;
 }

@@ -21,6 +21,7 @@ struct period {
     struct dgraft_log_point first; /* index 0: there is no such period */
     struct dgraft_log_point last;
     uint64_t fingerprint;
+    size_t history;
 };
 
 struct report {
@@ -162,8 +163,8 @@ static void add_period(struct report *report, const struct period *next, uint64_
 {
     struct period *period = &report->period;
     const bool has_period = period->first.position.index != 0;
-    const bool is_same_cluster = period->fingerprint == next->fingerprint;
-    if (has_period && is_same_cluster && next->first.position.index <= period->last.position.index + 1) {
+    const bool is_same = period->history == next->history;
+    if (has_period && is_same && next->first.position.index <= period->last.position.index + 1) {
         period->last = next->last.position.index > period->last.position.index ? next->last : period->last;
         report->through_ns = dgraft_max(report->through_ns, through_ns);
         return;
@@ -171,8 +172,8 @@ static void add_period(struct report *report, const struct period *next, uint64_
 
     end_period(report);
     if (has_period) {
-        const struct period gap = {period->last, next->first, next->fingerprint};
-        add_span(report, "gap", &gap, is_same_cluster ? "GAP between" : "another cluster begins between");
+        const struct period gap = {period->last, next->first, next->fingerprint, next->history};
+        add_span(report, "gap", &gap, is_same ? "GAP between" : "another history begins between");
         report->gaps++;
     }
     *period = *next;
@@ -210,6 +211,14 @@ static const char *write_verdict(const struct report *report, char *text, size_t
         return "incomplete";
     }
 
+    char chosen[ARCHIVE_PATH_BYTES];
+    struct dgraft_why why;
+    if (dgraft_stored_choose_folder(report->fs, &(struct dgraft_stored_source){.path = report->path}, chosen, &why) ==
+        DGRAFT_STATUS_NOT_FOUND) {
+        (void)snprintf(text, text_bytes, "incomplete: %s", why.text);
+        return "incomplete";
+    }
+
     (void)snprintf(text, text_bytes,
                    "healthy: can be restored up to %s, with %u gap%s; it was current at %s, %" PRIu64 " s ago", point,
                    report->gaps, report->gaps == 1 ? "" : "s", cli_rfc3339(report->through_ns, time),
@@ -238,12 +247,12 @@ static void print_verdict(const struct report *report, const char *word, const c
     output_print(report->stream, object, JSON_COMPACT);
 }
 
-static void check_folders(struct report *report, const struct archive_folders *folders)
+static void check_folders(struct report *report, const struct stored_folders *folders)
 {
     const struct inspect_options *options = report->options;
     for (size_t i = 0; i < folders->count; i++) {
         const struct stored_folder *folder = &folders->items[i];
-        struct checked checked = {.period.fingerprint = folders->names[i].fingerprint};
+        struct checked checked = {.period = {.fingerprint = folders->names[i].fingerprint, .history = folder->history}};
         check_folder(report, folder, &checked);
 
         /* The archiver may have deleted it meanwhile, and begins with the backup. */
@@ -276,14 +285,14 @@ bool inspect_show_archive(FILE *stream, struct dgraft_fs *fs, const char *path, 
                           enum inspect_form form)
 {
     struct report report = {.stream = stream, .fs = fs, .path = path, .options = options, .form = form};
-    struct archive_folders folders;
+    struct stored_folders folders;
     struct dgraft_why why;
     char text[2 * DGRAFT_WHY_BYTES];
     dgraft_advise_commands();
     if (archive_folders_read(fs, path, &folders, &why) != DGRAFT_OK) {
         (void)snprintf(text, sizeof text, "unreadable: %s", why.text);
         print_verdict(&report, "unreadable", text);
-        archive_folders_free(&folders);
+        dgraft_stored_free_folders(&folders);
         return false;
     }
 
@@ -296,9 +305,10 @@ bool inspect_show_archive(FILE *stream, struct dgraft_fs *fs, const char *path, 
     if (!options->quiet) {
         print_spans(&report);
     }
-    print_verdict(&report, write_verdict(&report, text, sizeof text), text);
+    const char *word = write_verdict(&report, text, sizeof text);
+    print_verdict(&report, word, text);
 
     json_decref(report.spans);
-    archive_folders_free(&folders);
-    return report.damaged == 0 && report.periods > 0;
+    dgraft_stored_free_folders(&folders);
+    return strcmp(word, "healthy") == 0;
 }

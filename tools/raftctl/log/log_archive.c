@@ -14,16 +14,16 @@ struct archive_show {
     const struct log_options *options;
     struct dgraft_fs *fs;
     const char *root;
-    struct archive_folders folders; /* those with a piece */
+    struct stored_folders folders; /* those with a piece */
     uint64_t matches;
     bool good;
 };
 
 static bool read_folders(struct archive_show *show)
 {
-    struct archive_folders *folders = &show->folders;
+    struct stored_folders *folders = &show->folders;
     struct dgraft_why why;
-    archive_folders_free(folders);
+    dgraft_stored_free_folders(folders);
     if (archive_folders_read(show->fs, show->root, folders, &why) != DGRAFT_OK) {
         log_print_message(show->options, "", "%s", why.text);
         return false;
@@ -43,12 +43,15 @@ static bool read_folders(struct archive_show *show)
     return kept > 0;
 }
 
-/* Returns the last entry of a folder that the one before it has; 0: none. After a hole, that one shows all it has. */
+/* Returns the last entry of a folder that an older one has; 0: none. After a hole, that one shows all it has. */
 static dgraft_index shown_before(const struct archive_show *show, size_t place)
 {
-    const struct archive_name *name = &show->folders.names[place];
-    return place > 0 && name[-1].fingerprint == name->fingerprint ? show->folders.items[place - 1].last.position.index
-                                                                  : 0;
+    const struct stored_folder *items = show->folders.items;
+    dgraft_index last = 0;
+    for (size_t i = 0; i < place; i++) {
+        last = items[i].history == items[place].history ? dgraft_max(last, items[i].last.position.index) : last;
+    }
+    return last;
 }
 
 static bool may_match(const struct archive_show *show, size_t place)
@@ -90,8 +93,8 @@ static void report_gap(struct archive_show *show, size_t place, dgraft_index bef
 {
     const struct archive_name *name = &show->folders.names[place];
     const struct log_filter *filter = &show->options->filter;
-    if (name[-1].fingerprint != name->fingerprint) {
-        log_print_message(show->options, show->root, "another cluster begins with folder %s", name->text);
+    if (show->folders.items[place - 1].history != show->folders.items[place].history) {
+        log_print_message(show->options, show->root, "another history begins with folder %s", name->text);
     } else if (name->begin > before && name->begin >= filter->from && before < filter->to) {
         log_print_message(show->options, show->root, "entries %" PRIu64 " to %" PRIu64 " are missing", before + 1,
                           name->begin);
@@ -162,7 +165,7 @@ static bool has_newer_folder(void *context)
 }
 
 /* Returns the place of the folder that follows the one with this time in its name. */
-static size_t find_next(const struct archive_folders *folders, uint64_t time_s)
+static size_t find_next(const struct stored_folders *folders, uint64_t time_s)
 {
     size_t place = 0;
     while (place + 1 < folders->count && folders->names[place].time_s <= time_s) {
@@ -200,7 +203,7 @@ static void follow_folders(struct archive_show *show)
         if (place > 0) {
             report_gap(show, place, part.last);
         }
-        part.last = show->folders.names[place].fingerprint == name.fingerprint ? part.last : 0;
+        part.last = shown_before(show, place) != 0 ? part.last : 0;
         part.is_continued = part.has_heading = true;
         options.only_new = part.was_superseded = false;
         options.last = 0;
@@ -226,6 +229,6 @@ bool log_show_archive(const struct log_options *options, struct dgraft_fs *fs, c
                           show.folders.names[0].begin + 1,
                           show.folders.items[show.folders.count - 1].last.position.index);
     }
-    archive_folders_free(&show.folders);
+    dgraft_stored_free_folders(&show.folders);
     return show.good;
 }

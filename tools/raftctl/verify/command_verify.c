@@ -41,22 +41,26 @@ static bool add_path(const char *program, struct arguments *arguments, const cha
     return true;
 }
 
-/* Adds the folders with a backup, of the archive's newest cluster. */
+/* Adds the folders with a backup, of the archive's newest history. */
 static bool add_archive(const char *program, struct arguments *arguments, const char *root)
 {
-    struct archive_folders folders;
+    struct stored_folders folders;
     struct dgraft_why why = {.text = "the archive has no folder with a backup"};
     const unsigned before = arguments->found_count;
     const bool is_read = archive_folders_read(input_fs(), root, &folders, &why) == DGRAFT_OK;
     bool fits = true;
     for (size_t i = 0; is_read && fits && i < folders.count; i++) {
         if (folders.items[i].files.has_snapshot_file &&
-            folders.names[i].fingerprint == folders.names[folders.count - 1].fingerprint) {
+            folders.items[i].history == folders.items[folders.count - 1].history) {
             char *path = arguments->folders[arguments->found_count % VERIFY_DIRECTORIES_MAX];
             fits = add_path(program, arguments, memcpy(path, folders.items[i].path, ARCHIVE_PATH_BYTES));
         }
     }
-    archive_folders_free(&folders);
+    if (is_read && folders.count > 0 && folders.items[0].history != folders.items[folders.count - 1].history) {
+        (void)fprintf(stderr, "%s: leaves out the archive's earlier histories; `raftctl inspect` checks those\n",
+                      program);
+    }
+    dgraft_stored_free_folders(&folders);
 
     char escaped[2 * DGRAFT_WHY_BYTES];
     if (fits && arguments->found_count == before) {

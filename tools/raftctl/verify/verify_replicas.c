@@ -3,6 +3,7 @@
 
 #include "min_max.h"
 
+#include <archive_files.h>
 #include <dgraft/program.h>
 #include <finding_report.h>
 #include <inttypes.h>
@@ -11,6 +12,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+static bool concerns_only_archives(const struct verify_report *report, verify_set set)
+{
+    for (unsigned i = 0; i < report->count; i++) {
+        if (report->replicas[i].archive) {
+            set &= ~(UINT64_C(1) << i);
+        }
+    }
+    return set == 0;
+}
 
 void verify_tell(struct verify_report *report, struct verify_finding finding, const char *remedy, const char *format,
                  ...)
@@ -23,6 +34,9 @@ void verify_tell(struct verify_report *report, struct verify_finding finding, co
     report->damages += finding.severity == DGRAFT_SEVERITY_DAMAGE ? 1 : 0;
     report->notes += finding.severity == DGRAFT_SEVERITY_NOTE ? 1 : 0;
     finding.text = text;
+    if (finding.kind == VERIFY_REPAIR && concerns_only_archives(report, finding.of)) {
+        remedy = ARCHIVE_DAMAGE_REMEDY;
+    }
     finding.remedy = report->may_be_two_clusters && finding.kind != VERIFY_DAMAGE
                          ? "replace and restore nothing yet: use the times in `raftctl log` to find the files of your "
                            "cluster, and verify only those"

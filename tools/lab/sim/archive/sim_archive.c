@@ -37,6 +37,9 @@ static void log_line(void *context, enum dgraft_log_level level, const char *tex
     struct sim_archive *archive = context;
     (void)level;
     sim_trace_line(&archive->world->run->trace, 0, "archiver: %s", text);
+    if (strstr(text, FEED_SET_BACK_TEXT) != NULL || strstr(text, "missing or damaged") != NULL) {
+        sim_life_fail(&archive->machine, "I-GAP", "reports a fault that has not happened: %s", text);
+    }
     if (strstr(text, "has a gap") != NULL) {
         archive->gaps++;
         sim_archive_count(archive, SIM_COUNT_ARCHIVE_GAP);
@@ -196,6 +199,7 @@ static void keep_up(struct sim_archive *archive)
         }
     } else if (tip.run_offset_ns != 0) {
         (void)archive_expire(&archive->archiver);
+        archive_scrub(&archive->archiver);
     }
 }
 

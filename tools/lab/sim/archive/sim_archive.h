@@ -8,7 +8,7 @@
  *   I-FIXED    A name in the archive never gets other bytes, even after a power failure.
  *   I-POINT    Each point of a complete folder can be restored, and gives the commands that were committed up to it.
  *   I-SUBSET   A copy that lacks any files, or their ends, gives the same or is refused.
- *   I-GAP      A folder continues the one before it, unless a gap was logged.
+ *   I-GAP      A folder continues the one before it, unless a gap was logged. None is blamed on lost files or entries.
  *   I-AGE      The archive has every command that was DONE at the time which its age claims, even after a power failure.
  *   I-KEEP     A backup is deleted only if its folder has had no piece for the keeping time, and a newer one is complete.
  *   L-ARCHIVE  Soon after the faults, the archive is current, and stays so without a gap. */
