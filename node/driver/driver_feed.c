@@ -4,7 +4,10 @@
 static struct feed_facts gather_facts(const struct dgraft_driver *driver)
 {
     const struct dgraft_membership *members = dgraft_core_membership(driver->core);
-    return (struct feed_facts){.leadership = dgraft_driver_leadership(driver),
+    const struct driver_leadership leadership = dgraft_driver_leadership(driver);
+    const struct dgraft_member *leader = dgraft_members_find(&driver->peers.members.now, leadership.leader);
+    return (struct feed_facts){.leadership = leadership,
+                               .leader_address = leader != NULL ? leader->address : "",
                                .fingerprint = dgraft_driver_fingerprint(driver),
                                .members = members->voters | members->outgoing | members->learners};
 }

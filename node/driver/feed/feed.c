@@ -1,6 +1,8 @@
 /* Keeps the waiters, and decides when each is answered (feed.h). */
 #include "feed.h"
 
+#include "reply.h"
+
 #include <stdlib.h>
 
 /* Serving takes one part in so many of the loop's time. */
@@ -62,8 +64,9 @@ static void move_waiter(struct feed_waiter *waiter, enum feed_stage stage)
 
 static void release_waiter(struct feed_waiter *waiter)
 {
+    struct feed *feed = waiter->feed;
     unlink_waiter(waiter);
-    waiter->feed->count--;
+    feed->count--;
     free(waiter);
 }
 
@@ -102,19 +105,22 @@ static bool may_serve(const struct feed_facts *facts)
 }
 
 /* A leader that is not ready names nobody: the client finds it again. */
-static void send_away(struct reply reply, const struct feed_facts *facts)
+static void send_away(struct feed_reply reply, const struct feed_facts *facts)
 {
-    reply_not_leader(reply, facts->leadership.own_term == 0 ? facts->leadership.leader : 0);
+    reply.answer.leader = facts->leadership.own_term == 0 ? facts->leadership.leader : 0;
+    const char *address = reply.answer.leader != 0 ? facts->leader_address : "";
+    dgraft_feed_reply(reply, DGRAFT_CLIENT_NOT_LEADER, address, strlen(address));
 }
 
 /* Answers a request that cannot wait here. Returns whether it did. */
-static bool turn_down(const struct feed *feed, const struct feed_facts *facts, struct reply reply,
+static bool turn_down(const struct feed *feed, const struct feed_facts *facts, struct feed_reply reply,
                       const struct feed_request *asked)
 {
     if (!may_serve(facts)) {
         send_away(reply, facts);
     } else if (facts->fingerprint == 0 && feed->log->durable < feed->applier->applied) {
-        reply_text(reply, DGRAFT_CLIENT_BUSY, ""); /* it is read from an entry, which may not be stored here yet */
+        dgraft_feed_reply(reply, DGRAFT_CLIENT_BUSY, "",
+                          0); /* it is read from an entry, which may not be stored here yet */
     } else if (facts->fingerprint == 0) {
         dgraft_feed_refuse(reply, CALLER_REJECTED,
                            "this cluster is too old to have a fingerprint, which tells its entries from another "
@@ -135,12 +141,13 @@ static void take_read(void *context, enum dgraft_status status, dgraft_node_id l
     move_waiter(waiter, FEED_QUEUED);
 }
 
-static void add_waiter(struct feed *feed, struct reply reply, const struct feed_request *asked, const char *program)
+static void add_waiter(struct feed *feed, struct feed_reply reply, const struct feed_request *asked,
+                       const char *program)
 {
     forget_silent(feed);
     struct feed_waiter *waiter = feed->count < FEED_LOG_WAITERS_MAX ? malloc(sizeof *waiter) : NULL;
     if (waiter == NULL) {
-        reply_text(reply, DGRAFT_CLIENT_BUSY, "");
+        dgraft_feed_reply(reply, DGRAFT_CLIENT_BUSY, "", 0);
         return;
     }
 
@@ -166,7 +173,8 @@ static void add_waiter(struct feed *feed, struct reply reply, const struct feed_
 void dgraft_feed_take_request(struct feed *feed, const struct feed_facts *facts, const struct dgraft_request *request,
                               const char *program)
 {
-    const struct reply reply = reply_to(feed->base->driver, request);
+    const struct feed_reply reply = {feed->sender, request->source,
+                                     answer_to(&request->request, DGRAFT_CLIENT_OK, NULL, 0)};
     struct feed_request asked;
     if (!dgraft_feed_request_decode(request->request.payload, request->request.payload_bytes, &asked)) {
         dgraft_feed_refuse(reply, CALLER_REJECTED, "a request for the log has 32 bytes, and asks for 4 KiB to 1 MiB");

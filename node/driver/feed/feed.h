@@ -12,17 +12,24 @@
 
 #include "applier.h"
 #include "feed_protocol.h"
-#include "reply.h"
+
+#include <string.h>
 
 #define FEED_LOG_WAITERS_MAX 64u /* an archiver has two at most */
 
 enum feed_stage { FEED_CONFIRMING, FEED_QUEUED, FEED_RESTING, FEED_STAGES };
 
+struct feed_reply {
+    struct sender *sender;
+    struct dgraft_address to;
+    struct dgraft_client_answer answer;
+};
+
 struct feed_waiter {
     struct feed *feed;
     struct feed_waiter *next;
     enum feed_stage stage;
-    struct reply reply;
+    struct feed_reply reply;
     struct feed_request asked;
     const char *program; /* its name, for the answer to "now" */
     dgraft_time_ns heard_at_ns;
@@ -33,6 +40,7 @@ struct feed_waiter {
 /* What the top knows about this node. */
 struct feed_facts {
     struct driver_leadership leadership;
+    const char *leader_address; /* empty: unknown */
     uint64_t fingerprint;
     dgraft_node_set members;
 };
@@ -76,10 +84,19 @@ static inline dgraft_index dgraft_feed_readable(const struct feed *feed)
     return dgraft_min(feed->applier->applied, feed->log->durable);
 }
 
-static inline void dgraft_feed_refuse(struct reply reply, enum caller_refusal refusal, const char *text)
+static inline void dgraft_feed_reply(struct feed_reply reply, enum dgraft_client_result result, const void *bytes,
+                                     size_t size)
+{
+    reply.answer.result = result;
+    reply.answer.payload = bytes;
+    reply.answer.payload_bytes = (uint32_t)size;
+    (void)dgraft_sender_answer(reply.sender, &reply.to, &reply.answer);
+}
+
+static inline void dgraft_feed_refuse(struct feed_reply reply, enum caller_refusal refusal, const char *text)
 {
     reply.answer.index = refusal;
-    reply_text(reply, DGRAFT_CLIENT_REFUSED, text);
+    dgraft_feed_reply(reply, DGRAFT_CLIENT_REFUSED, text, strlen(text));
 }
 
 #endif

@@ -17,7 +17,7 @@ void dgraft_feed_answer_present(struct feed *feed, const struct feed_facts *fact
                                    .log_time_ns = feed->applier->sessions.log_time_ns,
                                    .identity = feed->base->identity};
     if (present.term == 0) {
-        reply_text(waiter->reply, DGRAFT_CLIENT_BUSY, ""); /* the disk cannot be read at the moment */
+        dgraft_feed_reply(waiter->reply, DGRAFT_CLIENT_BUSY, "", 0); /* the disk cannot be read at the moment */
         return;
     }
 
@@ -33,11 +33,11 @@ void dgraft_feed_answer_present(struct feed *feed, const struct feed_facts *fact
     uint8_t answer[FEED_ANSWER_BYTES + FEED_PRESENT_BYTES];
     encode_head(feed, facts, applied, answer);
     dgraft_feed_present_encode(&present, answer + FEED_ANSWER_BYTES);
-    reply_bytes(waiter->reply, DGRAFT_CLIENT_OK, answer, sizeof answer);
+    dgraft_feed_reply(waiter->reply, DGRAFT_CLIENT_OK, answer, sizeof answer);
 }
 
 /* Answers a request whose entries cannot be read. Damage is repaired as if a follower had needed them. */
-static void refuse_records(struct feed *feed, struct reply reply, enum dgraft_status status,
+static void refuse_records(struct feed *feed, struct feed_reply reply, enum dgraft_status status,
                            const struct dgraft_why *why)
 {
     if (status == DGRAFT_STATUS_GONE) {
@@ -48,14 +48,14 @@ static void refuse_records(struct feed *feed, struct reply reply, enum dgraft_st
     if (status == DGRAFT_STATUS_DAMAGED) {
         dgraft_health_notice_damage(feed->base, why);
     }
-    reply_text(reply, DGRAFT_CLIENT_BUSY, "");
+    dgraft_feed_reply(reply, DGRAFT_CLIENT_BUSY, "", 0);
 }
 
 static void answer_page(struct feed *feed, const struct feed_facts *facts, const struct feed_waiter *waiter,
                         struct log_read page)
 {
     encode_head(feed, facts, waiter->asked.after + page.count, feed->page.bytes);
-    reply_bytes(waiter->reply, DGRAFT_CLIENT_OK, feed->page.bytes, FEED_ANSWER_BYTES + page.bytes);
+    dgraft_feed_reply(waiter->reply, DGRAFT_CLIENT_OK, feed->page.bytes, FEED_ANSWER_BYTES + page.bytes);
 }
 
 static void answer_from_storage(struct feed *feed, const struct feed_facts *facts, const struct feed_waiter *waiter)
@@ -114,7 +114,7 @@ void dgraft_feed_answer_records(struct feed *feed, const struct feed_facts *fact
     const struct health *health = &feed->base->health;
     if (health->poisoned || health->damage.reported ||
         !dgraft_bytes_reserve(&feed->page, FEED_ANSWER_BYTES + asked->size)) {
-        reply_text(waiter->reply, DGRAFT_CLIENT_BUSY, "");
+        dgraft_feed_reply(waiter->reply, DGRAFT_CLIENT_BUSY, "", 0);
         return;
     }
 

@@ -30,7 +30,7 @@ class Site(Nodes):
         self.client = ["--servers", ",".join(self.at.values())]
         for n in self.at:
             self.start(n, *options)
-        self.ask("status", "--wait")
+        self.ask("list")
 
     def ask(self, *words, **options):
         return self.raftctl(*words, *self.client, "--timeout", PATIENCE, **options)

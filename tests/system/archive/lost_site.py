@@ -1,6 +1,6 @@
 #!/usr/bin/python3 -B
-"""Three members take writes while their leader and the archiver are killed, and rclone copies the archive. Then the site
-is deleted, and random points are restored from the copy. The archive must have no gap.
+"""Three members take writes while their leader and the archiver are killed, and rclone copies the archive. Then the
+site is deleted, and random points are restored from the copy. The archive must have no gap.
 
 Write N stores row N, and removes row N - WINDOW. So the state after any write is known."""
 
@@ -56,7 +56,8 @@ class Sqlite:
         site.raftctl("key", "new", "key")
         site.client = ["--servers", ",".join(address(n) for n in (1, 2, 3)), "--key", "key"]
         for n in 1, 2, 3:
-            (site.directory / f"m{n}").write_text(f"dgraft-sqlite = 1\nid = {n}\nmembers = {member_list()}\nkey = key\n")
+            stub = f"dgraft-sqlite = 1\nid = {n}\nmembers = {member_list()}\nkey = key\n"
+            (site.directory / f"m{n}").write_text(stub)
             self.start(n)
         site.ask("status", "--wait")
 
@@ -67,8 +68,8 @@ class Sqlite:
         script = f"""BEGIN IMMEDIATE; CREATE TABLE IF NOT EXISTS row (n INTEGER PRIMARY KEY, value, bulk);
             DELETE FROM row WHERE n = {number - WINDOW};
             REPLACE INTO row VALUES ({number}, '{value_of(number)}', randomblob(50000)); COMMIT"""
-        done = subprocess.run(["env", f"LD_PRELOAD={BUILD}/tools/sqlite/libdgraft_sqlite_preload.so", "sqlite3", "-bail",
-                               f"m{random.randint(1, 3)}", ".timeout 10000", script], cwd=self.site.directory,
+        done = subprocess.run(["env", f"LD_PRELOAD={BUILD}/tools/sqlite/libdgraft_sqlite_preload.so", "sqlite3",
+                               "-bail", f"m{random.randint(1, 3)}", ".timeout 10000", script], cwd=self.site.directory,
                               capture_output=True, text=True)
         return done.returncode == 0
 
@@ -161,7 +162,7 @@ def main():
 
         found = site.inspect("far")
         assert "gap" not in found and "has a gap" not in site.log("archiver"), found
-        points = [(number, ["--to", indexes[number]]) for number in random.sample(range(len(indexes)), arguments.points)]
+        points = [(n, ["--to", indexes[n]]) for n in random.sample(range(len(indexes)), arguments.points)]
         for number, point in [*points, (len(indexes) - 1, [])]:
             rows = program.restore("far", *point)
             assert rows == {n: value_of(n) for n in range(max(0, number - WINDOW + 1), number + 1)}, (point, list(rows))

@@ -42,14 +42,14 @@ bool archive_is_healthy(struct archive_service *service, char why[2 * ARCHIVER_T
 
 static void write_family(FILE *stream, const char *name, const char *type, const char *help)
 {
-    (void)fprintf(stream, "# HELP %s %s\n# TYPE %s %s\n%s ", name, help, name, type, name);
+    (void)fprintf(stream, "# HELP dgraft_%s %s\n# TYPE dgraft_%s %s\ndgraft_%s ", name, help, name, type, name);
 }
 
 static void write_metrics(FILE *stream, struct archive_service *service)
 {
     const struct archive_tip tip = archiver_tip(&service->archiver);
     const dgraft_time_ns age_ms = (archiver_clock_ns(&service->archiver) - tip.fresh_at_ns + NS_PER_MS - 1) / NS_PER_MS;
-    write_family(stream, "dgraft_archive_age_seconds", "gauge",
+    write_family(stream, "archive_age_seconds", "gauge",
                  "Time since the archive last held every confirmed write, in a folder with a backup.");
     if (tip.fresh_at_ns == 0) {
         (void)fputs("+Inf\n", stream);
@@ -57,11 +57,11 @@ static void write_metrics(FILE *stream, struct archive_service *service)
         (void)fprintf(stream, "%" PRIu64 ".%03" PRIu64 "\n", age_ms / 1000, age_ms % 1000);
     }
 
-    write_family(stream, "dgraft_archive_index", "gauge", "The last entry that can be restored.");
+    write_family(stream, "archive_index", "gauge", "The last entry that can be restored.");
     (void)fprintf(stream, "%" PRIu64 "\n", tip.fresh_index);
-    write_family(stream, "dgraft_archive_gaps_total", "counter", "Times that the log could not be continued.");
+    write_family(stream, "archive_gaps_total", "counter", "Times that the log could not be continued.");
     (void)fprintf(stream, "%" PRIu64 "\n", tip.gaps);
-    write_family(stream, "dgraft_archive_oldest_timestamp_seconds", "gauge",
+    write_family(stream, "archive_oldest_timestamp_seconds", "gauge",
                  "The time of the oldest point that can be restored; 0 if there is none.");
     (void)fprintf(stream, "%" PRIu64 "\n", atomic_load(&service->oldest_ns) / NS_PER_S);
     http_process_write_metrics(stream, service->started_s);
