@@ -64,20 +64,26 @@ enum dgraft_status dgraft_stored_read_folder(struct dgraft_fs *fs, const char *r
 }
 
 /* In one log, an entry never has a later time than one after it. */
+static bool is_set_back(const struct stored_folder *older, const struct stored_folder *folder)
+{
+    return older->files.last.sequence != 0 && folder->begin.position.index <= older->last.position.index &&
+           folder->begin.log_time_ns > older->last.log_time_ns;
+}
+
+/* A folder continues its cluster's latest history, unless it contradicts a folder of that. */
 static size_t find_history(const struct stored_folders *folders, size_t place)
 {
-    const struct dgraft_log_point begin = folders->items[place].begin;
+    size_t history = place;
     for (size_t i = place; i-- > 0;) {
         const struct stored_folder *older = &folders->items[i];
-        if (folders->names[i].fingerprint == folders->names[place].fingerprint && older->files.last.sequence != 0) {
-            const bool is_set_back =
-                begin.position.index <= older->last.position.index && begin.log_time_ns > older->last.log_time_ns;
-            return is_set_back ? place : older->history;
+        if (history == place && folders->names[i].fingerprint == folders->names[place].fingerprint) {
+            history = older->history;
+        }
+        if (older->history == history && is_set_back(older, &folders->items[place])) {
+            return place;
         }
     }
-
-    const bool follows = place > 0 && folders->names[place - 1].fingerprint == folders->names[place].fingerprint;
-    return follows ? folders->items[place - 1].history : place;
+    return history;
 }
 
 enum dgraft_status dgraft_stored_read_folders(struct dgraft_fs *fs, const char *root, struct stored_folders *folders,
@@ -154,8 +160,9 @@ static enum dgraft_status refuse_rivals(const char *root, const struct stored_fo
                                         size_t newer, struct dgraft_why *why)
 {
     return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
-                          "%.200s has two histories that reach that index; name the folder that you mean: %s, which "
-                          "ends with entry %" PRIu64 ", or the later %s, which ends with entry %" PRIu64,
+                          "%.150s has two histories that go this far: folder %s ends with entry %" PRIu64
+                          ", and the later %s with entry %" PRIu64
+                          "; name the folder that you mean, or move the other history's folders away",
                           root, folders->names[older].text, folders->items[older].last.position.index,
                           folders->names[newer].text, folders->items[newer].last.position.index);
 }

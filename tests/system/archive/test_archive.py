@@ -165,10 +165,16 @@ class Archive(unittest.TestCase):
         site.await_entry(1)
         site.await_entry(site.put("early"))
         site.await_entry(site.put("late"))
-        next(path for path in site.folders()[0].glob("log-*") if b"early" in path.read_bytes()).write_bytes(b"cut")
+        piece = next(path for path in site.folders()[0].glob("log-*") if b"early" in path.read_bytes())
+        piece.write_bytes(b"cut")
         until("the gap", lambda: site.metric("gaps_total") == 1)
+        min(site.folders()[0].glob("log-*")).unlink()  # this hides the folder's age
         site.await_entry(site.put("last"))
         self.assertEqual(list(site.keys(site.archive)), ["early", "last", "late"])
+        self.assertEqual(site.archiver.stop(), 0)
+        site.start_archiver(*QUICK)
+        until("a look for old folders", lambda: site.metric("oldest_timestamp_seconds") > 0)
+        self.assertTrue(piece.exists())
 
     def put_copy_back(self, new_puts):
         """The archiver sees the member again only after these puts, which get the indexes of those that it has."""
@@ -195,6 +201,17 @@ class Archive(unittest.TestCase):
 
     def test_a_member_that_was_set_back_and_is_shorter(self):
         self.put_copy_back(1)
+        self.assertIn("name the folder", self.site.restore("new", self.site.archive, code=1))
+        self.assertEqual(self.site.inspect(self.site.archive)["summary"][0]["verdict"], "ambiguous")
+
+        # Between the two lies a shorter folder of the old history, as from a second archiver.
+        old = self.site.folders()[0]
+        short = shutil.copytree(old, old.with_name("20000101T000001Z" + old.name[16:]))
+        old.rename(old.with_name("20000101T000000Z" + old.name[16:]))
+        cut = min(path for path in short.glob("log-*") if b"base" in path.read_bytes() or b"old" in path.read_bytes())
+        for path in short.glob("log-*"):
+            if path >= cut:
+                path.unlink()
         self.assertIn("name the folder", self.site.restore("new", self.site.archive, code=1))
 
     def test_a_member_that_was_set_back_and_is_as_long(self):

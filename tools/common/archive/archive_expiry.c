@@ -22,11 +22,23 @@ struct sweep {
     bool is_intact;
 };
 
+/* Returns when a folder got its last piece, or a later time if a hole hides that. */
+static uint64_t ended_run_ns(const struct sweep *sweep, size_t place)
+{
+    for (; place < sweep->list.count; place++) {
+        const struct archive_folder *files = &sweep->list.items[place].files;
+        if (files->last.sequence != 0 && !archive_folder_has_hole(files)) {
+            return files->last.run_ns;
+        }
+    }
+    return sweep->run_ns;
+}
+
 static bool has_expired(const struct sweep *sweep, size_t place)
 {
     const bool is_in_use =
         place + 1 == sweep->list.count || sweep->list.names[place].time_s >= sweep->tip.in_use_from_s;
-    const uint64_t age_ns = dgraft_sub_or_zero(sweep->run_ns, sweep->list.items[place].files.last.run_ns);
+    const uint64_t age_ns = dgraft_sub_or_zero(sweep->run_ns, ended_run_ns(sweep, place));
     return !is_in_use && age_ns >= sweep->archiver->options.keep_ns;
 }
 
@@ -168,7 +180,7 @@ struct archive_expiry archive_expire(struct archiver *archiver)
             expiry.oldest_ns = folder->first.log_time_ns;
         }
 
-        const uint64_t expires_ns = folder->files.last.run_ns + options->keep_ns;
+        const uint64_t expires_ns = ended_run_ns(&sweep, i) + options->keep_ns;
         if (expires_ns > sweep.run_ns) {
             expiry.next_at_ns = dgraft_min(expiry.next_at_ns, now_ns + (expires_ns - sweep.run_ns));
         }

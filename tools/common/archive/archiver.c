@@ -180,7 +180,7 @@ static bool begin_folder(struct archiver *archiver, struct dgraft_log_point begi
         return fail_writing(archiver, &why);
     }
 
-    archiver->written_at_ns = archiver->now_ns;
+    archiver->written_at_ns = 0; /* its first piece does not show that the archive is current */
     archiver->own_tip.cannot_write = false;
     archiver_log(archiver, DGRAFT_LOG_INFO, "begins folder %s", writer->newest.name.text);
     return true;

@@ -107,7 +107,7 @@ struct archiver {
     struct confirmation oldest; /* of those whose entry is not on the disk yet */
 
     dgraft_time_ns piece_at_ns;
-    dgraft_time_ns written_at_ns; /* 0: no piece was, since the archive was opened */
+    dgraft_time_ns written_at_ns; /* 0: no piece was, since the archive was opened or a folder began */
     dgraft_time_ns warned_at_ns;  /* 0: there is no problem */
     bool is_finishing;
     struct archive_tip own_tip;

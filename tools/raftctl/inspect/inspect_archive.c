@@ -213,10 +213,12 @@ static const char *write_verdict(const struct report *report, char *text, size_t
 
     char chosen[ARCHIVE_PATH_BYTES];
     struct dgraft_why why;
-    if (dgraft_stored_choose_folder(report->fs, &(struct dgraft_stored_source){.path = report->path}, chosen, &why) ==
-        DGRAFT_STATUS_NOT_FOUND) {
-        (void)snprintf(text, text_bytes, "incomplete: %s", why.text);
-        return "incomplete";
+    const enum dgraft_status end =
+        dgraft_stored_choose_folder(report->fs, &(struct dgraft_stored_source){.path = report->path}, chosen, &why);
+    if (end == DGRAFT_STATUS_NOT_FOUND || end == DGRAFT_STATUS_FOREIGN) {
+        const char *word = end == DGRAFT_STATUS_FOREIGN ? "ambiguous" : "incomplete";
+        (void)snprintf(text, text_bytes, "%s: %s", word, why.text);
+        return word;
     }
 
     (void)snprintf(text, text_bytes,
