@@ -92,8 +92,9 @@ enum dgraft_status dgraft_stored_read_folders(struct dgraft_fs *fs, const char *
     struct archive_list list = {.count = 0};
     enum dgraft_status status = dgraft_archive_list(fs, root, &list, why);
     *folders = (struct stored_folders){.items = calloc(list.count + 1, sizeof *folders->items), .names = list.names};
-    if (status == DGRAFT_OK && folders->items == NULL) {
-        return dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
+    if (folders->items == NULL) {
+        (void)dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
+        return DGRAFT_STATUS_NO_MEMORY;
     }
 
     /* The archiver gives a piece to the older folder first, so in this order that never seems to lag. */
@@ -167,8 +168,8 @@ static enum dgraft_status refuse_rivals(const char *root, const struct stored_fo
                           folders->names[newer].text, folders->items[newer].last.position.index);
 }
 
-/* Returns the complete folder that goes furthest in the newest history that has one; `count`: there is none. That need
- * not be the newest folder: two get the same pieces for a while, and two archivers may share a copy. */
+/* Returns the complete folder that goes furthest in the newest history, or `count` if no folder is complete. It need not
+ * be the newest folder: two get the same pieces for a while, and two archivers may share a copy. */
 static size_t find_furthest(const struct stored_folders *folders)
 {
     const struct stored_folder *items = folders->items;

@@ -62,10 +62,8 @@ static void move_waiter(struct feed_waiter *waiter, enum feed_stage stage)
     link_waiter(waiter, stage);
 }
 
-static void release_waiter(struct feed_waiter *waiter)
+static void free_waiter(struct feed *feed, struct feed_waiter *waiter)
 {
-    struct feed *feed = waiter->feed;
-    unlink_waiter(waiter);
     feed->count--;
     free(waiter);
 }
@@ -94,7 +92,8 @@ static void forget_silent(struct feed *feed)
     for (struct feed_waiter *waiter = feed->lists[FEED_RESTING]; waiter != NULL; waiter = next) {
         next = waiter->next;
         if (is_silent(waiter)) {
-            release_waiter(waiter);
+            unlink_waiter(waiter);
+            free_waiter(feed, waiter);
         }
     }
 }
@@ -198,15 +197,9 @@ void dgraft_feed_take_request(struct feed *feed, const struct feed_facts *facts,
     }
 }
 
-/* Answers the first waiter of the queue, or lets it rest. */
-static void serve_first(struct feed *feed, const struct feed_facts *facts)
+/* Answers a waiter whose turn has come. Returns false if nothing follows its cursor yet. */
+static bool answer_waiter(struct feed *feed, const struct feed_facts *facts, const struct feed_waiter *waiter)
 {
-    struct feed_waiter *waiter = feed->lists[FEED_QUEUED];
-    if (is_silent(waiter)) {
-        release_waiter(waiter);
-        return;
-    }
-
     if (!may_serve(facts) || waiter->is_unconfirmed) {
         send_away(waiter->reply, facts);
     } else if (waiter->asked.after == FEED_NOW) {
@@ -215,10 +208,20 @@ static void serve_first(struct feed *feed, const struct feed_facts *facts)
         dgraft_feed_answer_records(feed, facts, waiter);
     } else {
         dgraft_feed_refuse(waiter->reply, CALLER_NOT_YET, "");
-        move_waiter(waiter, FEED_RESTING);
-        return;
+        return false;
     }
-    release_waiter(waiter);
+    return true;
+}
+
+static void serve_first(struct feed *feed, const struct feed_facts *facts)
+{
+    struct feed_waiter *waiter = feed->lists[FEED_QUEUED];
+    feed->lists[FEED_QUEUED] = waiter->next;
+    if (is_silent(waiter) || answer_waiter(feed, facts, waiter)) {
+        free_waiter(feed, waiter);
+    } else {
+        link_waiter(waiter, FEED_RESTING);
+    }
 }
 
 static void wake_resting(struct feed *feed, const struct feed_facts *facts)

@@ -11,6 +11,7 @@
  *
  * No answer goes beyond the commit index, and whatever the archiver has received, its folders have no damage. */
 #include "archive_rig.h"
+#include "exact_copy.h"
 #include "input_reader.h"
 
 static struct {
@@ -52,8 +53,8 @@ static void take_step(struct input *input)
     const unsigned variant = byte >> 4;
     if (byte % 8 == 0) {
         const struct input payload = input_sized(input);
-        uint8_t *exact = malloc(payload.left);
-        archive_rig_ask(node, 1, ++rig.sequence, memcpy(exact, payload.at, payload.left), payload.left);
+        uint8_t *exact = exact_copy(payload.at, payload.left);
+        archive_rig_ask(node, 1, ++rig.sequence, exact, payload.left);
         free(exact);
     } else if (byte % 8 < 3) {
         ask(input, node, variant);

@@ -42,7 +42,7 @@ static bool has_expired(const struct sweep *sweep, size_t place)
     return !is_in_use && age_ns >= sweep->archiver->options.keep_ns;
 }
 
-/* Returns the oldest complete folder after this one that has not expired, or else the newest; NULL: there is none. */
+/* Returns the oldest complete folder after this one that has not expired, or else the newest, or NULL. */
 static const struct stored_folder *find_successor(const struct sweep *sweep, size_t place)
 {
     const struct stored_folder *successor = NULL;

@@ -65,7 +65,7 @@ struct archive_tip {
 };
 
 struct confirmation {
-    dgraft_time_ns asked_at_ns; /* 0: there is none */
+    dgraft_time_ns asked_at_ns; /* 0: no confirmation */
     dgraft_index index;
 };
 

@@ -62,7 +62,7 @@ static void write_metrics(FILE *stream, struct archive_service *service)
     write_family(stream, "archive_gaps_total", "counter", "Times that the log could not be continued.");
     (void)fprintf(stream, "%" PRIu64 "\n", tip.gaps);
     write_family(stream, "archive_oldest_timestamp_seconds", "gauge",
-                 "The time of the oldest point that can be restored; 0 if there is none.");
+                 "The time of the oldest point that can be restored, or 0 without a backup.");
     (void)fprintf(stream, "%" PRIu64 "\n", atomic_load(&service->oldest_ns) / NS_PER_S);
     http_process_write_metrics(stream, service->started_s);
 }
