@@ -100,7 +100,7 @@ const struct argp command_archive_argp = {
         "old (twice --every, if that is longer). Durations look like 300ms, 1.5s, 2m, 1h or 7d.\n\n"
         "Exit code: 0 after SIGTERM or SIGINT; 1 another archiver writes to DIR; 2 misuse.\n\n"
         "Examples:\n"
-        "  raftctl archive demo.archive --keep 30d --http 8081 --servers 127.0.0.1:7001",
+        "  raftctl archive demo.archive --http 127.0.0.1:8081 --servers 127.0.0.1:7001",
     .children = children};
 
 static void log_line(void *context, enum dgraft_log_level level, const char *text)
