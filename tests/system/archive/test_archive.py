@@ -59,6 +59,44 @@ class Archive(unittest.TestCase):
                 self.assertEqual(list(site.keys(site.archive, "--to", reachable)), ["key0", "key1"])
                 site.raftctl("inspect", site.archive, code=1)
 
+    def test_verify_finds_an_end_that_cannot_be_restored(self):
+        site = self.site
+        site.found(1)
+        site.start_archiver(*QUICK, "--backup-every", "1s")
+        until("two folders", lambda: site.put("key") and len(site.folders()) >= 2)
+        self.assertEqual(site.archiver.stop(), 0)
+        site.start_archiver(*QUICK)
+        until("the last backup", lambda: any(site.folders()[-1].glob("snapshot-*")))
+        for key in "after", "the", "overlap":
+            site.await_entry(site.put(key))
+        self.assertEqual(site.archiver.stop(), 0)
+        site.raftctl("verify", site.archive)
+        damages = {"no backup": lambda folder: next(folder.glob("snapshot-*")).unlink(),
+                   "no first piece": lambda folder: min(folder.glob("log-*")).unlink(),
+                   "an empty last piece": lambda folder: max(folder.glob("log-*")).write_bytes(b"")}
+        for name, damage in damages.items():
+            with self.subTest(name):
+                copy = shutil.copytree(site.archive, site.directory / name)
+                damage(copy / site.folders()[-1].name)
+                self.assertIn("can be restored only up to", site.raftctl("verify", copy, code=1))
+
+    def test_an_upgrade_passes_through_it(self):
+        site = self.site
+        site.found(1)
+        site.start_archiver(*QUICK)
+        until("the backup", lambda: any(site.archive.glob("*/snapshot-*")))
+        before = site.await_entry(site.put("key", "old"))
+        site.ask("upgrade")
+        site.ask("put", "key", "new", "--if-value", "old")
+        site.await_entry(site.put("last"))
+        site.archiver.stop()
+        self.assertEqual(site.keys(site.archive, "--to", before), {"key": "old"})
+        site.nodes[1].stop()
+        shutil.rmtree(site.directory / "n1")
+        site.restore("n1", site.archive)
+        site.start(1)
+        site.ask("put", "key", "newer", "--if-value", "new")
+
     def test_no_member_starts_on_it(self):
         site = self.site
         self.archive_puts(1)

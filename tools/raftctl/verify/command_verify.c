@@ -21,6 +21,7 @@ struct arguments {
     const char *found[VERIFY_DIRECTORIES_MAX]; /* what they hold: a tar file may have several directories */
     unsigned found_count;
     char folders[VERIFY_DIRECTORIES_MAX][ARCHIVE_PATH_BYTES]; /* for those that are folders of an archive */
+    struct dgraft_why lost_ends[VERIFY_DIRECTORIES_MAX];
 };
 
 static const struct argp_option options[] = {
@@ -39,6 +40,17 @@ static bool add_path(const char *program, struct arguments *arguments, const cha
     }
     arguments->found[arguments->found_count++] = path;
     return true;
+}
+
+/* Each folder may be sound although the archive's end is missing, so this asks what a restore would. */
+static void check_end(struct arguments *arguments, const char *root)
+{
+    char chosen[ARCHIVE_PATH_BYTES];
+    struct dgraft_why why;
+    if (dgraft_stored_choose_folder(input_fs(), &(struct dgraft_stored_source){.path = root}, chosen, &why) ==
+        DGRAFT_STATUS_NOT_FOUND) {
+        arguments->lost_ends[arguments->found_count - 1] = why;
+    }
 }
 
 /* Adds the folders with a backup, of the archive's newest history. */
@@ -65,6 +77,8 @@ static bool add_archive(const char *program, struct arguments *arguments, const 
     char escaped[2 * DGRAFT_WHY_BYTES];
     if (fits && arguments->found_count == before) {
         (void)fprintf(stderr, "%s: %s\n", program, cli_escape_text(why.text, escaped, sizeof escaped));
+    } else if (fits) {
+        check_end(arguments, root);
     }
     return fits && arguments->found_count > before;
 }
@@ -132,6 +146,7 @@ const struct argp command_verify_argp = {
 int command_verify(int argc, char **argv)
 {
     struct arguments arguments = {.json = false};
+    arguments.view.lost_ends = arguments.lost_ends;
     cli_parse(&command_verify_argp, argc, argv, &arguments);
     if (!open_paths(argv[0], &arguments)) {
         return argp_err_exit_status;

@@ -109,7 +109,7 @@ static void print_replica(FILE *stream, const struct verify_replica *replica)
 enum verify_result verify_show_json(FILE *stream, struct dgraft_fs *fs, const char *const *paths, unsigned count,
                                     const struct verify_options *options)
 {
-    struct verify_report report = {.finding = on_finding};
+    struct verify_report report = {.lost_ends = options->lost_ends, .finding = on_finding};
     struct json_view view = {.stream = stream, .quiet = options->quiet, .report = &report};
     struct dgraft_why why = {.text = ""};
     char line[2 * DGRAFT_WHY_BYTES + 256];

@@ -183,6 +183,11 @@ static void judge_one(struct verify_report *report, unsigned number)
         verify_tell(report, finding, own->remedy, "%.200s: %s", replica->path, own->text);
     }
 
+    if (report->lost_ends != NULL && report->lost_ends[number].text[0] != '\0') {
+        finding.kind = VERIFY_REPAIR;
+        verify_tell(report, finding, ARCHIVE_DAMAGE_REMEDY, "%s", report->lost_ends[number].text);
+    }
+
     if (replica->backup) {
         return;
     }

@@ -68,6 +68,9 @@ struct verify_report {
     uint32_t backups_not_compared;
     uint32_t damages;
     uint32_t notes;
+    /* NULL, or one for each directory. Its text is empty, or says why the archive that ends with this folder cannot be
+     * restored to its end. */
+    const struct dgraft_why *lost_ends;
     void (*finding)(void *context, const struct verify_finding *finding);
     void *context;
 };
@@ -78,7 +81,7 @@ enum verify_result {
     VERIFY_IMPOSSIBLE = 2 /* `why` has the reason */
 };
 
-/* Opens the directories and finds the members. report->finding must be set, and the rest of it zero. Returns FINE; or
+/* Opens the directories and finds the members. Only the last three fields may be set. Returns FINE; or
  * IMPOSSIBLE if one cannot be read, a newer version wrote it, or they do not belong to one cluster. */
 enum verify_result verify_open(struct verify_report *report, struct dgraft_fs *fs, const char *const *paths,
                                unsigned count, struct dgraft_why *why);

@@ -83,7 +83,7 @@ enum verify_result verify_show_text(FILE *stream, struct dgraft_fs *fs, const ch
                                     const struct verify_options *options)
 {
     struct view view = {.stream = stream, .quiet = options->quiet};
-    struct verify_report report = {.finding = on_finding, .context = &view};
+    struct verify_report report = {.lost_ends = options->lost_ends, .finding = on_finding, .context = &view};
     struct dgraft_why why = {.text = ""};
     char line[2 * DGRAFT_WHY_BYTES + 256];
     enum verify_result result = verify_open(&report, fs, paths, count, &why);

@@ -7,7 +7,8 @@
 #include <stdio.h>
 
 struct verify_options {
-    bool quiet; /* show only the verdict */
+    bool quiet;                         /* show only the verdict */
+    const struct dgraft_why *lost_ends; /* as in the report */
 };
 
 /* Compares and shows as a table, findings and a verdict. */
