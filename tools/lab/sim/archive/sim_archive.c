@@ -229,6 +229,23 @@ static void note_cluster(struct sim_archive *archive)
     }
 }
 
+static void raise_version(void *context)
+{
+    const struct sim_life_member *member = context;
+    struct sim_archive *archive = member->world->archive;
+    archive->version = dgraft_min32(archive->version + 1, SIM_ARCHIVE_VERSIONS);
+    (void)dgraft_replica_upgrade(member->host.process.replica, archive->version, NULL, 1000);
+}
+
+static void upgrade_cluster(struct sim_life_world *world)
+{
+    struct sim_life_member *member = sim_life_draw_idle(world);
+    if (member != NULL) {
+        dgraft_sim_task_start(&member->host.process.task, raise_version, member);
+        sim_life_wake(member);
+    }
+}
+
 void sim_archive_operate(struct sim_archive *archive)
 {
     struct sim_life_world *world = archive->world;
@@ -238,6 +255,8 @@ void sim_archive_operate(struct sim_archive *archive)
         archive->machine.disk->crash_in = 0;
     } else if (sim_random_chance(world->random, SIM_PERCENT(5))) {
         cause_fault(archive);
+    } else if (sim_random_chance(world->random, SIM_PERCENT(2))) {
+        upgrade_cluster(world);
     }
     sim_life_measure(&archive->machine);
 
@@ -311,6 +330,7 @@ static bool prepare_archive(struct sim_archive *archive, struct sim_life_world *
     struct sim_life_member *machine = &archive->machine;
     archive->world = world;
     archive->due_ns = UINT64_MAX;
+    archive->version = 1;
     if (!prepare_machine(machine, world) || !prepare_machine(&archive->reader, world)) {
         return false;
     }

@@ -1,12 +1,13 @@
-/* The act "archive": the archiver follows a cluster of the act "life" (sim_life.h), through its faults and a restore.
- * Its own power fails, its disk fills up, and its time of day jumps by years. It is offered old backups, and those of
- * the cluster before the restore. The act makes the turns of its two threads, and HTTP is left out.
+/* The act "archive": the archiver follows a cluster of the act "life" (sim_life.h), through its faults, upgrades and
+ * a restore. Its own power fails, its disk fills up, and its time of day jumps by years. It is offered old backups, and
+ * those of the cluster before the restore. The act makes the turns of its two threads, and HTTP is left out.
  *
  *   sim_archive.c        the archiver's process, its faults, and the story
  *   sim_archive_check.c  the rules
  *
  *   I-FIXED    A name in the archive never gets other bytes, even after a power failure.
  *   I-POINT    Each point of a complete folder can be restored, and gives the commands that were committed up to it.
+ *   I-REPLAY   In a restore, `apply` sees the time and the command version that the members saw.
  *   I-SUBSET   A copy that lacks any files, or their ends, gives the same or is refused.
  *   I-GAP      A folder continues the one before it, unless a gap was logged. None is blamed on lost files or entries.
  *   I-AGE      The archive has every command that was DONE at the time which its age claims, even after a power failure.
@@ -21,6 +22,7 @@
 
 #define SIM_ARCHIVE_ROOT      "a" /* a simulated disk has short paths */
 #define SIM_ARCHIVE_FILES_MAX 4096u
+#define SIM_ARCHIVE_VERSIONS  50u /* of the program's commands */
 
 /* A file that has had its name. */
 struct sim_archive_file {
@@ -41,6 +43,7 @@ struct sim_archive {
     uint64_t start_ns;
     uint64_t clock_offset_ns;
     uint32_t ports;
+    unsigned version; /* that the operator has last asked for */
     int (*remove_file)(struct dgraft_fs *fs, const char *path);
 
     bool has_changed; /* its disk, since the files were last compared */
@@ -73,6 +76,8 @@ void sim_archive_note_loss(struct sim_archive *archive);
 void sim_archive_check_step(struct sim_archive *archive);
 void sim_archive_check_promise(struct sim_archive *archive);
 void sim_archive_check_removal(struct sim_archive *archive, const char *path);
+/* Is called by the reader's `apply`. */
+void sim_archive_check_replay(struct sim_archive *archive, uint16_t number);
 /* Restores some points from a whole copy, and from one that lacks files. */
 void sim_archive_check_copies(struct sim_archive *archive);
 

@@ -196,6 +196,30 @@ static bool has_state_at(const struct sim_archive *archive, const struct sim_lif
     return sim_life_has_commands(data, history, count) && data->earlier == archive->world->plan.has_earlier_data;
 }
 
+static void check_context(struct sim_archive *archive, const struct sim_life_history *history, uint16_t number)
+{
+    struct dgraft_replica_context context;
+    (void)dgraft_replica_get_context(&context);
+    for (const struct sim_life_entry *entry = history->entries; entry < history->entries + history->count; entry++) {
+        if (entry->number != number || entry->index != context.index) {
+            continue;
+        }
+        if (entry->version != context.version || entry->time_ns != context.time_ns) {
+            FAIL(archive, "I-REPLAY: entry %" PRIu64 " is applied with version %u, not %u, or at another time",
+                 context.index, context.version, entry->version);
+        }
+        if (context.version > 1) {
+            sim_archive_count(archive, SIM_COUNT_ARCHIVE_UPGRADED);
+        }
+    }
+}
+
+void sim_archive_check_replay(struct sim_archive *archive, uint16_t number)
+{
+    check_context(archive, &archive->world->history, number);
+    check_context(archive, &archive->lost, number);
+}
+
 static bool restore_copy(struct sim_archive *archive, const struct sim_disk *copy,
                          const struct dgraft_replica_source *source)
 {

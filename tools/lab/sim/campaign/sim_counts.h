@@ -267,6 +267,7 @@
     X(ARCHIVE_BACKUP_REFUSED, "backups that an archiver refused")                                                      \
     X(ARCHIVE_EXPIRED, "folders of an archive that expired")                                                           \
     X(ARCHIVE_RESTORED, "points that were restored from an archive")                                                   \
+    X(ARCHIVE_UPGRADED, "commands after an upgrade that were restored from an archive")                                \
     X(ARCHIVE_REFUSED, "points that a copy of an archive could not give")                                              \
     X(ACT_SPACE, "clusters with a stored state that wrote again after other files were removed")                       \
     X(SPACE_REFUSED, "clusters that refused commits to keep disk space for a snapshot")                                \

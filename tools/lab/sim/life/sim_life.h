@@ -52,6 +52,7 @@ struct sim_life_entry {
     uint16_t number;
     dgraft_index index;
     uint64_t time_ns;
+    unsigned version; /* that `apply` saw; 0: unknown */
 };
 
 struct sim_life_history {

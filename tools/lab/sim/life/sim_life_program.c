@@ -1,6 +1,7 @@
 /* The program of the act "life" (sim_life.h). Its state is the list of its commands, in memory or on a disk. A command
  * ends with its number. */
 #include "min_max.h"
+#include "sim_archive.h"
 #include "sim_callers.h"
 
 #include <stdlib.h>
@@ -39,7 +40,7 @@ static void check_applied(struct sim_life_member *member, uint16_t number)
     sim_trace_event(&world->run->trace, member->id, SIM_EVENT_APPLY, &number, sizeof number);
     if (place == world->history.count + 1 && world->places[number] == 0) {
         world->history.entries[world->history.count++] =
-            (struct sim_life_entry){number, context.index, context.time_ns};
+            (struct sim_life_entry){number, context.index, context.time_ns, context.version};
         world->places[number] = place;
     }
     if (world->places[number] != place || world->history.entries[place - 1].index != context.index) {
@@ -66,6 +67,8 @@ static size_t apply(void *state, const void *command, size_t size, void *result)
     }
     if (!member->is_restoring && !sim_life_is_dead(member)) {
         check_applied(member, number);
+    } else if (member->world->archive != NULL && member == &member->world->archive->reader) {
+        sim_archive_check_replay(member->world->archive, number);
     }
     dgraft_put_u32(result, number);
     return 4;
@@ -183,6 +186,9 @@ struct dgraft_replica_options sim_life_program(struct sim_life_member *member, c
     }
     if (member->world->callers != NULL) {
         sim_callers_extend_program(member, &options);
+    }
+    if (member->world->archive != NULL) {
+        options.version = SIM_ARCHIVE_VERSIONS;
     }
     return options;
 }

@@ -3,7 +3,7 @@
 #include "file_names.h"
 #include "file_write.h"
 #include "min_max.h"
-#include "sim_life.h"
+#include "sim_archive.h"
 
 #include <dgraft/restore.h>
 #include <stdlib.h>
@@ -40,7 +40,7 @@ static void note_record(void *context, const char *path, uint64_t offset, const 
     const uint8_t *payload = dgraft_sim_disk_peek(restoring->disk, path, &size) + offset + DGRAFT_RECORD_HEADER_BYTES;
     restoring->tail[entry->index - restoring->snapshot - 1] = (struct sim_life_entry){
         entry->kind == DGRAFT_ENTRY_COMMAND ? sim_life_number_of(payload + entry->payload_bytes) : 0, entry->index,
-        record->log_time_ns};
+        record->log_time_ns, 0};
 }
 
 static bool has_number(const struct sim_life_history *history, uint16_t number)
@@ -135,6 +135,7 @@ static bool choose_source(struct restoring *restoring, const struct sim_life_mem
     if (kind == 3 && world->plan.is_stored && restoring->state.data.earlier == world->plan.has_earlier_data) {
         restoring->kind = SIM_COUNT_LIFE_FROM_STATE;
         restoring->source.from_state = true;
+        restoring->source.version = world->archive != NULL ? world->archive->version : 0;
         if (restoring->source.skip == 0 &&
             world->highest.index > DGRAFT_RESTORE_SKIP_DEFAULT) { /* as its refusal says */
             restoring->source.skip = world->highest.index + DGRAFT_RESTORE_SKIP_DEFAULT;
