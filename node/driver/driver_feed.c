@@ -17,11 +17,13 @@ void dgraft_driver_note_archiver(struct dgraft_driver *driver)
     dgraft_snapshotter_note_archiver(&driver->snapshotter);
 }
 
-void dgraft_driver_take_log_request(struct dgraft_driver *driver, const struct dgraft_request *request,
-                                    const char *program)
+void dgraft_driver_take_feed_request(struct dgraft_driver *driver, const struct dgraft_request *request,
+                                     const char *program)
 {
     const struct feed_facts facts = gather_facts(driver);
-    dgraft_driver_note_archiver(driver); /* a follower may be the next leader */
+    if (request->request.kind == FEED_LOG) {
+        dgraft_driver_note_archiver(driver); /* a follower may be the next leader */
+    }
     dgraft_feed_take_request(&driver->feed, &facts, request, program);
 }
 

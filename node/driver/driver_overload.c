@@ -38,6 +38,7 @@ static bool is_repeated_by_clients(const struct dgraft_client_request *request)
     case CALLER_OPEN_EXTRA:
     case CALLER_SUBMIT:
     case CALLER_QUERY:
+    case FEED_EVENTS:
         return true;
     default:
         return request_is_brief_status(request);

@@ -7,27 +7,62 @@ enum { AT_CLUSTER = 24, AT_NODE = 32, AT_GROUP = 36, AT_CLUSTER_NAME = 40, AT_PR
 
 _Static_assert(AT_PROGRAM + DGRAFT_PROGRAM_NAME_BYTES == FEED_PRESENT_BYTES, "the program's name is the last field");
 
-void dgraft_feed_request_encode(const struct feed_request *request, uint8_t out[FEED_LOG_REQUEST_BYTES])
+void dgraft_feed_request_encode(uint32_t kind, const struct feed_request *request, uint8_t *out)
 {
+    const bool is_log = kind == FEED_LOG;
     dgraft_put_u64(out, request->fingerprint);
     dgraft_put_u64(out + 8, request->after);
-    dgraft_put_u64(out + 16, request->time_ns);
-    dgraft_put_u32(out + 24, request->offset);
-    dgraft_put_u32(out + 28, request->size);
+    dgraft_put_u64(out + 16, is_log ? request->time_ns : request->due);
+    dgraft_put_u32(out + 24, is_log ? request->offset : request->program);
+    dgraft_put_u32(out + 28, is_log ? request->size : 0);
+    if (request->prefix_bytes > 0) {
+        memcpy(out + FEED_REQUEST_BYTES, request->prefix, request->prefix_bytes);
+    }
 }
 
-bool dgraft_feed_request_decode(const uint8_t *bytes, size_t size, struct feed_request *out)
+bool dgraft_feed_request_decode(uint32_t kind, const uint8_t *bytes, size_t size, struct feed_request *out)
 {
-    if (size != FEED_LOG_REQUEST_BYTES) {
+    if (size < FEED_REQUEST_BYTES || size > FEED_REQUEST_BYTES + (kind == FEED_LOG ? 0 : DGRAFT_FEED_TOPIC_BYTES_MAX)) {
         return false;
     }
 
-    *out = (struct feed_request){.fingerprint = dgraft_get_u64(bytes),
-                                 .after = dgraft_get_u64(bytes + 8),
-                                 .time_ns = dgraft_get_u64(bytes + 16),
-                                 .offset = dgraft_get_u32(bytes + 24),
-                                 .size = dgraft_get_u32(bytes + 28)};
-    return out->size >= FEED_PAGE_BYTES_MIN && out->size <= FEED_PAGE_BYTES_MAX;
+    *out = (struct feed_request){.fingerprint = dgraft_get_u64(bytes), .after = dgraft_get_u64(bytes + 8)};
+    if (kind == FEED_LOG) {
+        out->time_ns = dgraft_get_u64(bytes + 16);
+        out->offset = dgraft_get_u32(bytes + 24);
+        out->size = dgraft_get_u32(bytes + 28);
+        return out->size >= FEED_PAGE_BYTES_MIN && out->size <= FEED_PAGE_BYTES_MAX;
+    }
+
+    out->due = dgraft_get_u64(bytes + 16);
+    out->program = dgraft_get_u32(bytes + 24);
+    out->prefix = bytes + FEED_REQUEST_BYTES;
+    out->prefix_bytes = (uint32_t)(size - FEED_REQUEST_BYTES);
+    return dgraft_get_u32(bytes + 28) == 0;
+}
+
+size_t dgraft_feed_event_decode(const uint8_t *bytes, size_t size, struct dgraft_feed_event *out)
+{
+    if (size < FEED_EVENT_HEAD_BYTES) {
+        return 0;
+    }
+
+    const uint16_t kind = dgraft_get_u16(bytes + 18);
+    const size_t topic_size = feed_event_topic_bytes(bytes);
+    const size_t data_size = dgraft_get_u32(bytes + 20);
+    if (kind < DGRAFT_FEED_EVENT || kind > DGRAFT_FEED_DELETE || topic_size > DGRAFT_FEED_TOPIC_BYTES_MAX ||
+        data_size > DGRAFT_FEED_COMMAND_BYTES_MAX || feed_event_bytes(bytes) > size) {
+        return 0;
+    }
+
+    *out = (struct dgraft_feed_event){.kind = (enum dgraft_feed_kind)kind,
+                                      .index = feed_event_index(bytes),
+                                      .time_ns = dgraft_get_u64(bytes + 8),
+                                      .topic = bytes + FEED_EVENT_HEAD_BYTES,
+                                      .data = bytes + FEED_EVENT_HEAD_BYTES + topic_size,
+                                      .topic_size = topic_size,
+                                      .size = data_size};
+    return feed_event_bytes(bytes);
 }
 
 void dgraft_feed_present_encode(const struct feed_present *present, uint8_t out[FEED_PRESENT_BYTES])

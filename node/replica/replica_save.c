@@ -271,7 +271,7 @@ struct dgraft_state_machine dgraft_replica_machine(struct dgraft_replica *replic
         .save_later = dgraft_replica_saves_later,
         .distrust = dgraft_replica_distrust,
         .trust = dgraft_replica_trust,
-        .takes_calls = dgraft_replica_takes_calls(program),
+        .takes_calls = dgraft_replica_takes_calls(replica),
         .is_past_bookmark = replica->private_options.is_past_bookmark,
         .ahead = {replica->private_options.ahead_to, replica->private_options.keep_ahead,
                   replica->private_options.keeper},
@@ -290,5 +290,6 @@ struct dgraft_state_machine dgraft_replica_machine(struct dgraft_replica *replic
                                          .digest = program->digest != NULL ? dgraft_replica_call_digest : NULL,
                                          .version = program->version,
                                          .extension = &replica->extension,
+                                         .feed = replica->feed.bytes_max != 0 ? &replica->feed : NULL,
                                          .state_bytes = dgraft_replica_state_bytes};
 }

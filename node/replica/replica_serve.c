@@ -36,8 +36,7 @@ static bool object_to_udp(struct dgraft_driver *driver, const struct dgraft_requ
 void dgraft_replica_serve(void *context, struct dgraft_driver *driver, const struct dgraft_request *request)
 {
     struct dgraft_replica *replica = context;
-    if (request_is_brief_status(&request->request) && dgraft_replica_takes_calls(&replica->program) &&
-        replica->driver != NULL) {
+    if (request_is_brief_status(&request->request) && dgraft_replica_takes_calls(replica) && replica->driver != NULL) {
         answer_brief_status(reply_to(driver, request));
         return;
     }
@@ -52,6 +51,9 @@ void dgraft_replica_serve(void *context, struct dgraft_driver *driver, const str
     case CALLER_SUBMIT:
     case CALLER_QUERY:
         dgraft_callers_serve(replica, driver, request);
+        return;
+    case FEED_EVENTS:
+        dgraft_driver_take_feed_request(driver, request, replica->name);
         return;
     case REPLICA_WHO:
         dgraft_replica_answer_who(replica, driver, request);

@@ -27,9 +27,10 @@ dgraft_uses_private(raftctl_common PUBLIC restore) # stored_archive.h, verdict_v
 
 # Commands for a running cluster
 raftctl_folder(store LINKS raftctl_common
-    SOURCES command_delete.c command_get.c command_list.c command_load.c command_put.c
+    SOURCES command_delete.c command_get.c command_list.c command_load.c command_put.c command_watch.c
             list_print.c load_import.c load_json.c load_lanes.c load_progress.c load_walk.c store_change.c store_read.c
             value_file.c)
+dgraft_uses_private(raftctl_store PRIVATE client/feed client/threads) # kv_watch.h
 raftctl_folder(call LINKS raftctl_store PkgConfig::DGRAFT_SODIUM
     SOURCES call_options.c command_query.c command_submit.c)
 raftctl_folder(status LINKS raftctl_common dgraft_cluster_metrics

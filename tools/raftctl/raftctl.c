@@ -54,6 +54,7 @@ static const struct command commands[] = {
     {"put", "store a value under a key", command_put, &command_put_argp, CONFIRMS, KEYS},
     {"get", "print the value of a key", command_get, &command_get_argp, PRINTS, KEYS},
     {"list", "list the keys, or export keys and values", command_list, &command_list_argp, PRINTS, KEYS},
+    {"watch", "follow the changes of keys, or a program's events", command_watch, &command_watch_argp, PRINTS, KEYS},
     {"delete", "remove a key", command_delete, &command_delete_argp, CONFIRMS, KEYS},
     {"load", "store files, or import keys and values", command_load, &command_load_argp, CONFIRMS, KEYS},
 

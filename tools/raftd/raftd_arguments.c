@@ -39,6 +39,7 @@ enum option_key {
     OPTION_KEY,
     OPTION_MULTICAST,
     OPTION_STORE,
+    OPTION_FEED,
     OPTION_HTTP,
     OPTION_CONFIG,
     OPTION_DIRECTORY,
@@ -118,7 +119,12 @@ static const struct argp_option options[] = {
      "Read this much stored data per hour, to find damage while other nodes still have the data (0 to 1T; 1G)", 0},
     {"store-mib", OPTION_STORE, "MIB", 0,
      "Refuse `put`, but not `delete`, when keys and values would take more memory than this (0: no limit; default: "
-     "three quarters of this process's memory limit). They never get more than two fifths of the volume",
+     "three quarters of what --feed-mib leaves of this process's memory limit). They never get more than two fifths of "
+     "the volume",
+     0},
+    {"feed-mib", OPTION_FEED, "MIB", 0,
+     "Memory for the newest changes, from which a watch continues without listing again (0 to 64G, where 0 refuses "
+     "watches; 16M, or less if memory is short)",
      0},
     {"record", OPTION_RECORD, "FILE", 0, "Keep a flight record here, for `raftctl replay`", 0},
     {"record-mib", OPTION_RECORD_BYTES, "MIB", 0, "Size of the flight record (2M to 64G; 8M)", 0},
@@ -225,6 +231,9 @@ static error_t parse_amount(int key, const char *argument, const struct argp_sta
         return 0;
     case OPTION_SCRUB:
         arguments->scrub_mib = cli_value_amount(state, "--scrub", argument, CLI_MIB, 0, 1048576);
+        return 0;
+    case OPTION_FEED:
+        arguments->feed_mib = cli_value_amount(state, "--feed-mib", argument, CLI_MIB, 0, 65536);
         return 0;
     case OPTION_STORE:
         arguments->store_mib = cli_value_amount(state, "--store-mib", argument, CLI_MIB, 0, UINT32_MAX);
@@ -361,7 +370,8 @@ void raftd_arguments_parse_with(struct cli_config *config, int argc, char **argv
     *out = (struct raftd_arguments){.spares = SPARES_DEFAULT,
                                     .scrub_mib = SCRUB_DEFAULT,
                                     .snapshot_log_bytes = SNAPSHOT_LOG_BYTES,
-                                    .store_mib = RAFTD_STORE_UNSET};
+                                    .feed_mib = RAFTD_UNSET,
+                                    .store_mib = RAFTD_UNSET};
     argp_program_version_hook = version;
     cli_parse(&argp, argc, argv, &parsing);
     for (size_t i = 0; config != NULL && options[i].name != NULL; i++) {

@@ -6,7 +6,7 @@
 #include <dgraft/node.h>
 #include <http_address.h>
 
-#define RAFTD_STORE_UNSET UINT64_MAX /* store_mib without --store-mib */
+#define RAFTD_UNSET UINT64_MAX /* store_mib or feed_mib without its option */
 
 /* A line of the configuration file that the command line overrides. */
 struct raftd_ignored {
@@ -38,6 +38,7 @@ struct raftd_arguments {
     const char *record;
     uint64_t record_mib;
     uint64_t scrub_mib;  /* per hour */
+    uint64_t feed_mib;   /* 0: no feed */
     uint64_t store_mib;  /* 0: none */
     uint64_t memory_mib; /* the same, but the default instead of 0 */
     struct http_address http;

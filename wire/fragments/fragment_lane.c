@@ -58,6 +58,12 @@ bool dgraft_fragments_under_way(struct dgraft_fragments *fragments, const struct
     return lane != NULL && lane->first != NULL;
 }
 
+size_t dgraft_fragments_bytes_to(struct dgraft_fragments *fragments, const struct dgraft_address *address)
+{
+    const struct dgraft_lane *lane = dgraft_lane_to(fragments, address);
+    return lane != NULL ? lane->memory_bytes : 0;
+}
+
 bool dgraft_fragments_would_queue(struct dgraft_fragments *fragments, const struct dgraft_address *address)
 {
     const struct dgraft_lane *lane = dgraft_lane_to(fragments, address);

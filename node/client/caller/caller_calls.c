@@ -37,8 +37,27 @@ static void leave_caller(struct dgraft_caller *caller, int cancel)
 
 static struct client_request new_request(enum dgraft_caller_kind kind, unsigned timeout_ms)
 {
-    return (struct client_request){.kind = kind == DGRAFT_CALLER_QUERY ? CALLER_QUERY : CALLER_SUBMIT,
-                                   .timeout_ns = timeout_ms * NS_PER_MS};
+    struct client_request request = {.kind = CALLER_SUBMIT, .timeout_ns = timeout_ms * NS_PER_MS};
+    if (kind == DGRAFT_CALLER_QUERY) {
+        request.kind = CALLER_QUERY;
+    } else if (kind == DGRAFT_CALLER_FOLLOW) {
+        request.kind = FEED_EVENTS;
+    }
+    return request;
+}
+
+/* Returns why these cannot be the bytes of a request; NULL: they can. */
+static const char *find_fault(const struct client_request *request, const void *bytes, size_t size)
+{
+    const size_t cursor_bytes = sizeof(struct dgraft_feed_cursor);
+    if (bytes == NULL && size > 0) {
+        return "the command or query is NULL, but its size is not 0";
+    }
+    if (request->kind == FEED_EVENTS && (size < cursor_bytes || size > cursor_bytes + DGRAFT_FEED_TOPIC_BYTES_MAX)) {
+        return "following needs a cursor, and a prefix of at most 4096 bytes";
+    }
+    return size > DGRAFT_CALLER_BYTES_MAX ? "the command or query is too large: it may have 1048576 bytes (1 MiB)"
+                                          : NULL;
 }
 
 /* Returns as dgraft_client_call_encode does. */
@@ -71,6 +90,9 @@ static enum dgraft_replica_end report_call(struct client_call *call, const char 
     if (fault != NULL) {
         dgraft_client_refuse(&call->request, fault);
     }
+    if (call->request.kind == FEED_EVENTS) {
+        dgraft_client_follow_finish(&call->request);
+    }
 
     const enum dgraft_replica_end end =
         dgraft_client_call_report(&call->request, call->answer, call->answer_bytes, result);
@@ -87,11 +109,8 @@ static const char *perform(struct dgraft_caller *caller, struct client_call *cal
     if (caller == NULL) {
         return "the caller is NULL: check what dgraft_caller_open has returned";
     }
-    if (bytes == NULL && size > 0) {
-        return "the command or query is NULL, but its size is not 0";
-    }
-    if (size > DGRAFT_CALLER_BYTES_MAX) {
-        return "the command or query is too large: it may have 1048576 bytes (1 MiB)";
+    if (find_fault(&call->request, bytes, size) != NULL) {
+        return find_fault(&call->request, bytes, size);
     }
     if (dgraft_client_is_own_thread()) {
         return "`done` must not wait for a call: use dgraft_caller_call_async";
@@ -166,6 +185,7 @@ enum dgraft_replica_end dgraft_caller_call_sized(size_t result_bytes, struct dgr
     switch (kind) {
     case DGRAFT_CALLER_SUBMIT:
     case DGRAFT_CALLER_QUERY:
+    case DGRAFT_CALLER_FOLLOW:
         return make_call(caller, &call, bytes, size, result);
     case DGRAFT_CALLER_RETRY:
         return make_retry(caller, &call, bytes, size, result);
@@ -193,6 +213,93 @@ enum dgraft_replica_end dgraft_caller_query(struct dgraft_caller *caller, const 
                                             struct dgraft_replica_result *result)
 {
     return dgraft_caller_call_sized(CALLER_RESULT_BYTES, caller, DGRAFT_CALLER_QUERY, question, size, result, 0);
+}
+
+/* Ends a call whose outcome the library cannot use. */
+static enum dgraft_replica_end end_unusable(struct dgraft_replica_result *result, const char *why)
+{
+    memset(result, 0, CALLER_RESULT_BYTES);
+    return end_invalid(result, DGRAFT_REPLICA_NOT_DONE, why);
+}
+
+/* `result` is not NULL. */
+static enum dgraft_replica_end follow_page(struct dgraft_caller *caller, const char *prefix,
+                                           struct dgraft_feed_cursor *cursor, dgraft_feed_visit *visit, void *context,
+                                           struct dgraft_replica_result *result)
+{
+    uint8_t bytes[sizeof *cursor + DGRAFT_FEED_TOPIC_BYTES_MAX + 1];
+    const size_t prefix_size = strnlen(prefix, DGRAFT_FEED_TOPIC_BYTES_MAX + 1);
+    if (cursor == NULL || visit == NULL) {
+        return end_unusable(result, "`cursor` or `visit` is NULL: give both, and zero the cursor at first");
+    }
+
+    memcpy(bytes, cursor, sizeof *cursor);
+    memcpy(bytes + sizeof *cursor, prefix, prefix_size);
+    const enum dgraft_replica_end end = dgraft_caller_call_sized(CALLER_RESULT_BYTES, caller, DGRAFT_CALLER_FOLLOW,
+                                                                 bytes, sizeof *cursor + prefix_size, result, 0);
+    if (end != DGRAFT_REPLICA_DONE) {
+        return end;
+    }
+
+    void *page = result->reply; /* `visit` may use the result for calls of its own */
+    const bool is_read = dgraft_feed_read(page, result->reply_size, cursor, visit, context);
+    free(page);
+    memset(result, 0, CALLER_RESULT_BYTES);
+    return is_read ? DGRAFT_REPLICA_DONE : end_unusable(result, "a member's answer is no page of events");
+}
+
+enum dgraft_replica_end dgraft_caller_follow(struct dgraft_caller *caller, const char *prefix,
+                                             struct dgraft_feed_cursor *cursor, dgraft_feed_visit *visit, void *context,
+                                             struct dgraft_replica_result *result)
+{
+    struct dgraft_replica_result unread;
+    return follow_page(caller, prefix != NULL ? prefix : "", cursor, visit, context, result != NULL ? result : &unread);
+}
+
+static bool skip_event(void *context, const struct dgraft_feed_event *event)
+{
+    (void)context, (void)event;
+    return true;
+}
+
+/* The answer names only its entry, so the cluster is asked for first. If it is restored in between, the cursor is a
+ * gap. In the other order, it would join one cluster's state to the other's events. */
+static enum dgraft_replica_end query_with_cursor(struct dgraft_caller *caller, const void *question, size_t size,
+                                                 struct dgraft_replica_result *result,
+                                                 struct dgraft_feed_cursor *cursor)
+{
+    struct dgraft_feed_cursor now = {0, 0};
+    struct client_call call = {.request = new_request(DGRAFT_CALLER_QUERY, 0)};
+    if (cursor == NULL) {
+        return end_unusable(result, "`cursor` is NULL: give one, or call dgraft_caller_query");
+    }
+    if (follow_page(caller, "", &now, skip_event, NULL, result) != DGRAFT_REPLICA_DONE ||
+        make_call(caller, &call, question, size, result) != DGRAFT_REPLICA_DONE) {
+        return DGRAFT_REPLICA_NOT_DONE;
+    }
+
+    if (call.request.outcome.index == 0) {
+        free(result->reply);
+        return end_unusable(result, "the leader has no feed: it needs dgraft 0.10.0 or later");
+    }
+    *cursor = (struct dgraft_feed_cursor){now.cluster, call.request.outcome.index};
+    return DGRAFT_REPLICA_DONE;
+}
+
+enum dgraft_replica_end dgraft_caller_query_at(struct dgraft_caller *caller, const void *question, size_t size,
+                                               struct dgraft_replica_result *result, struct dgraft_feed_cursor *cursor)
+{
+    struct dgraft_replica_result unread = {.reply = NULL};
+    int cancel;
+    const bool has_entered =
+        caller != NULL && enter_caller(caller, &cancel); /* it may be closed between the two calls */
+    const enum dgraft_replica_end end =
+        query_with_cursor(caller, question, size, result != NULL ? result : &unread, cursor);
+    if (has_entered) {
+        leave_caller(caller, cancel);
+    }
+    free(unread.reply);
+    return end;
 }
 
 struct started_call {
@@ -255,11 +362,10 @@ enum dgraft_replica_start dgraft_caller_call_async_sized(const struct dgraft_rep
     if (caller == NULL || call == NULL || !has_known_layout(sizes, call) || call->done == NULL) {
         return DGRAFT_REPLICA_INVALID;
     }
-    if (kind < DGRAFT_CALLER_SUBMIT || kind > DGRAFT_CALLER_QUERY || size > DGRAFT_CALLER_BYTES_MAX ||
-        (bytes == NULL && size > 0)) {
+    struct client_request request = new_request(kind, call->timeout_ms);
+    if (kind < DGRAFT_CALLER_SUBMIT || kind > DGRAFT_CALLER_FOLLOW || find_fault(&request, bytes, size) != NULL) {
         return DGRAFT_REPLICA_INVALID;
     }
-    struct client_request request = new_request(kind, call->timeout_ms);
     const bool is_retry = call->retry != NULL;
     if (is_retry != (kind == DGRAFT_CALLER_RETRY) || (is_retry && !take_ticket(&request, call->retry))) {
         return DGRAFT_REPLICA_INVALID;

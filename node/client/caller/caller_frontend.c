@@ -12,7 +12,9 @@ static void read_refusal(const struct client_request *request, const struct dgra
 {
     const uint64_t refusal = answer->index;
     const char *text = (const char *)answer->payload;
-    if (refusal == CALLER_NOT_YET && request->kind == CALLER_QUERY) {
+    if (request->kind == FEED_EVENTS) {
+        dgraft_client_read_feed_refusal(request, answer, server, out);
+    } else if (refusal == CALLER_NOT_YET && request->kind == CALLER_QUERY) {
         out->kind = REFUSAL_POSTPONED;
     } else if (refusal != CALLER_REJECTED && refusal != CALLER_OUTDATED) {
         out->kind = REFUSAL_DECLINED;

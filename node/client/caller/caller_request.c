@@ -7,8 +7,21 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+static uint8_t *encode_follow(struct client_request *request, uint32_t program, const uint8_t *bytes, size_t size)
+{
+    struct dgraft_feed_cursor cursor;
+    memcpy(&cursor, bytes, sizeof cursor);
+    const struct feed_request fields = {
+        .program = program, .prefix = bytes + sizeof cursor, .prefix_bytes = (uint32_t)(size - sizeof cursor)};
+    return dgraft_client_follow_encode(request, cursor, fields);
+}
+
 uint8_t *dgraft_client_call_encode(struct client_request *request, uint32_t program, const void *bytes, size_t size)
 {
+    if (request->kind == FEED_EVENTS) {
+        return encode_follow(request, program, bytes, size);
+    }
+
     uint8_t *payload = malloc(CALLER_HEAD_BYTES + size);
     if (payload == NULL) {
         return NULL;
@@ -78,7 +91,7 @@ static enum dgraft_caller_cause cause_of(const struct client_request *request)
 {
     const enum client_ending ending = request->outcome.ending;
     if (ending == ENDING_REJECTED) {
-        return DGRAFT_CALLER_REFUSED;
+        return dgraft_client_has_gap(request) ? DGRAFT_CALLER_GAP : DGRAFT_CALLER_REFUSED;
     }
     if (ending == ENDING_NOT_YET) {
         return DGRAFT_CALLER_NOT_YET;

@@ -2,8 +2,7 @@
 #ifndef CALLER_REQUEST_H
 #define CALLER_REQUEST_H
 
-#include "caller_protocol.h"
-#include "client_engine.h"
+#include "feed_call.h"
 
 /* The functions of caller.h that take no size have the result of version 0.5.0 for ever. `cause` is in its padding. */
 #define CALLER_RESULT_BYTES (offsetof(struct dgraft_replica_result, reply_size) + sizeof(size_t))
@@ -23,8 +22,9 @@ struct dgraft_caller *dgraft_client_open_caller(const struct client_host *host,
                                                 const struct dgraft_caller_options *options, char *why,
                                                 size_t why_bytes);
 
-/* Gives a SUBMIT or QUERY its payload. `program` is from caller_program_sum, and `size` is within the limit. A QUERY
- * can wait only if it has a `timeout_ns`. Returns the payload, transferred; NULL if there is no memory. */
+/* Gives a SUBMIT, QUERY or EVENTS its payload, from the bytes of caller.h. `program` is from caller_program_sum, and
+ * `size` is within the limits. A QUERY can wait only if it has a `timeout_ns`. Returns the payload, transferred; NULL
+ * if there is no memory. */
 uint8_t *dgraft_client_call_encode(struct client_request *request, uint32_t program, const void *bytes, size_t size);
 
 /* Returns whether a ticket can be that of a caller's command. */

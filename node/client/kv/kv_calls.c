@@ -2,17 +2,13 @@
 #include "admin_escape.h"
 #include "client_threads.h"
 #include "kv_frontend.h"
-#include "kv_page.h"
-#include "kv_request.h"
-#include "min_max.h"
+#include "kv_watch.h"
 
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-#define NONSENSE "a server's answer is invalid: check that the addresses are those of raftd"
 
 /* Writes a sentence, which may quote a server or a file, and returns `end`. */
 __attribute__((format(printf, 3, 4))) static enum dgraft_kv_end say(enum dgraft_kv_end end, char *why,
@@ -127,7 +123,7 @@ enum dgraft_kv_end dgraft_kv_get(struct dgraft_kv *kv, const void *key, size_t k
     enum dgraft_kv_end end =
         perform(kv, &(struct kv_request){.kind = KV_GET, .key = key, .key_bytes = key_size}, &call, why);
     if (end == DGRAFT_KV_DONE && (call.answer_bytes < KV_FOUND_HEAD_BYTES || call.answer[0] > 1)) {
-        end = say(DGRAFT_KV_NOT_DONE, why, NONSENSE);
+        end = say(DGRAFT_KV_NOT_DONE, why, KV_NONSENSE_TEXT);
     } else if (end == DGRAFT_KV_DONE && call.answer[0] == 0) {
         end = say(DGRAFT_KV_NOT_FOUND, why, "the key does not exist");
     }
@@ -163,7 +159,7 @@ static enum dgraft_kv_end change(struct dgraft_kv *kv, const struct kv_request *
     if (outcome == KV_CONDITION_FAILED) {
         return say(DGRAFT_KV_CONDITION_FAILED, why, "%s", dgraft_client_condition_failure(request->kind));
     }
-    return outcome == KV_CONDITION_HELD ? DGRAFT_KV_DONE : say(DGRAFT_KV_UNKNOWN, why, NONSENSE);
+    return outcome == KV_CONDITION_HELD ? DGRAFT_KV_DONE : say(DGRAFT_KV_UNKNOWN, why, KV_NONSENSE_TEXT);
 }
 
 enum dgraft_kv_end dgraft_kv_put(struct dgraft_kv *kv, const void *key, size_t key_size, const void *value, size_t size,
@@ -195,49 +191,10 @@ enum dgraft_kv_end dgraft_kv_delete_if_value(struct dgraft_kv *kv, const void *k
     return change(kv, &(struct kv_request){KV_DELETE_IF_VALUE, key, key_size, NULL, 0, expected, expected_size}, why);
 }
 
-struct listing {
-    struct kv_request request; /* its value is `from` */
-    dgraft_kv_visit *visit;
-    void *context;
-    bool more;
-    uint8_t from[KV_KEY_BYTES_MAX + 1]; /* the last key with a zero byte added: the first one that can follow it */
-};
-
-static bool is_before(const struct kv_pair *pair, const struct listing *listing)
-{
-    const size_t from_bytes = listing->request.value_bytes;
-    const int order = memcmp(pair->key, listing->from, dgraft_min_size(pair->key_bytes, from_bytes));
-    return order < 0 || (order == 0 && pair->key_bytes < from_bytes);
-}
-
-/* Returns false if the page is invalid. Keys must ascend, or the listing might never end. */
-static bool visit_page(struct listing *listing, const uint8_t *page, size_t size)
-{
-    struct kv_list_reader reader;
-    struct kv_pair pair;
-    if (!dgraft_client_list_read_begin(&reader, listing->request.kind, page, size, &listing->more)) {
-        return false;
-    }
-
-    while (dgraft_client_list_read_next(&reader, &pair)) {
-        if (is_before(&pair, listing)) {
-            return false;
-        }
-        memcpy(listing->from, pair.key, pair.key_bytes);
-        listing->from[pair.key_bytes] = 0;
-        listing->request.value_bytes = (size_t)pair.key_bytes + 1;
-        if (!listing->visit(listing->context, pair.key, pair.key_bytes, pair.value, pair.value_bytes)) {
-            listing->more = false;
-            return true;
-        }
-    }
-    return reader.left == 0;
-}
-
 static enum dgraft_kv_end list(struct dgraft_kv *kv, const struct kv_request *request, dgraft_kv_visit *visit,
                                void *context, char *why)
 {
-    struct listing listing = {.request = *request, .visit = visit, .context = context, .more = true};
+    struct kv_listing listing;
     enum dgraft_kv_end end = DGRAFT_KV_DONE;
     int cancel;
     if (visit == NULL) {
@@ -247,12 +204,13 @@ static enum dgraft_kv_end list(struct dgraft_kv *kv, const struct kv_request *re
         return DGRAFT_KV_NOT_DONE;
     }
 
-    listing.request.value = listing.from;
+    dgraft_client_listing_begin(&listing, request->kind, request->key, request->key_bytes);
     while (end == DGRAFT_KV_DONE && listing.more) {
         struct client_call call = {.answer = NULL};
         end = perform(kv, &listing.request, &call, why);
-        if (end == DGRAFT_KV_DONE && !visit_page(&listing, call.answer, call.answer_bytes)) {
-            end = say(DGRAFT_KV_NOT_DONE, why, NONSENSE);
+        if (end == DGRAFT_KV_DONE &&
+            !dgraft_client_listing_visit(&listing, call.answer, call.answer_bytes, visit, context)) {
+            end = say(DGRAFT_KV_NOT_DONE, why, KV_NONSENSE_TEXT);
         }
         free(call.answer);
     }
@@ -273,6 +231,31 @@ enum dgraft_kv_end dgraft_kv_list_keys(struct dgraft_kv *kv, const void *prefix,
 {
     const struct kv_request request = {.kind = KV_LIST, .key = prefix, .key_bytes = prefix_size};
     return list(kv, &request, visit, context, why);
+}
+
+enum dgraft_kv_end dgraft_kv_watch(struct dgraft_kv *kv, const void *prefix, size_t prefix_size,
+                                   struct dgraft_feed_cursor *cursor, dgraft_feed_visit *visit, void *context,
+                                   char *why)
+{
+    struct kv_watch watch = {.mode = WATCH_STORE,
+                             .prefix = prefix,
+                             .prefix_size = prefix_size,
+                             .cursor = cursor,
+                             .visit = visit,
+                             .context = context};
+    char text[CLIENT_WHY_BYTES];
+    int cancel;
+    if (cursor == NULL || visit == NULL) {
+        return say(DGRAFT_KV_NOT_DONE, why, "`cursor` or `visit` is NULL: give both, and zero the cursor at first");
+    }
+    if (!is_valid(&(struct kv_request){.kind = KV_LIST, .key = prefix, .key_bytes = prefix_size}, why) ||
+        !enter(kv, &cancel, why)) {
+        return DGRAFT_KV_NOT_DONE;
+    }
+
+    const bool is_done = dgraft_client_watch_run(shared_of(kv), &watch, text);
+    leave(kv, cancel);
+    return is_done ? DGRAFT_KV_DONE : say(DGRAFT_KV_NOT_DONE, why, "%s", text);
 }
 
 void dgraft_kv_stop(struct dgraft_kv *kv)

@@ -1,7 +1,10 @@
 /* Reads pages of keys (kv_page.h). */
 #include "kv_page.h"
 
+#include "min_max.h"
+
 #include <dgraft/record.h>
+#include <string.h>
 
 bool dgraft_client_list_read_begin(struct kv_list_reader *reader, uint32_t kind, const uint8_t *page, size_t size,
                                    bool *more)
@@ -33,4 +36,43 @@ bool dgraft_client_list_read_next(struct kv_list_reader *reader, struct kv_pair 
     reader->at += pair_bytes;
     reader->left -= (size_t)pair_bytes;
     return true;
+}
+
+void dgraft_client_listing_begin(struct kv_listing *listing, uint32_t kind, const void *prefix, size_t prefix_size)
+{
+    listing->request =
+        (struct kv_request){.kind = kind, .key = prefix, .key_bytes = prefix_size, .value = listing->from};
+    listing->more = true;
+}
+
+static bool is_before(const struct kv_pair *pair, const struct kv_listing *listing)
+{
+    const size_t from_bytes = listing->request.value_bytes;
+    const int order = memcmp(pair->key, listing->from, dgraft_min_size(pair->key_bytes, from_bytes));
+    return order < 0 || (order == 0 && pair->key_bytes < from_bytes);
+}
+
+/* Keys must ascend, or the listing might never end. */
+bool dgraft_client_listing_visit(struct kv_listing *listing, const uint8_t *page, size_t size, dgraft_kv_visit *visit,
+                                 void *context)
+{
+    struct kv_list_reader reader;
+    struct kv_pair pair;
+    if (!dgraft_client_list_read_begin(&reader, listing->request.kind, page, size, &listing->more)) {
+        return false;
+    }
+
+    while (dgraft_client_list_read_next(&reader, &pair)) {
+        if (is_before(&pair, listing)) {
+            return false;
+        }
+        memcpy(listing->from, pair.key, pair.key_bytes);
+        listing->from[pair.key_bytes] = 0;
+        listing->request.value_bytes = (size_t)pair.key_bytes + 1;
+        if (!visit(context, pair.key, pair.key_bytes, pair.value, pair.value_bytes)) {
+            listing->more = false;
+            return true;
+        }
+    }
+    return reader.left == 0;
 }

@@ -138,6 +138,8 @@ struct applier {
     bool in_snapshot_call;           /* `snapshot` or `restore` runs, and another thread runs brief turns */
     dgraft_time_ns snapshot_call_ns; /* the metrics have its time up to here; 0: none is timed */
     dgraft_time_ns warn_at_ns;
+    dgraft_time_ns events_warn_at_ns;
+    bool doubts_events; /* the state has been wrong since the ring of events was last emptied */
     struct dgraft_applied *batch;
     struct dgraft_remembered *remembered; /* where it writes the answers to remember */
     struct driver_command **awaiting;     /* for each command of a session: the one submitted here; NULL: none */
@@ -219,6 +221,16 @@ enum apply_result dgraft_applier_run(struct applier *applier, void *saving, stru
 /* Makes a state machine that is durable by itself store its position, if entries without a command have followed its
  * last batch. Returns false if it cannot store that now; `stall.why` then has the cause. */
 bool dgraft_applier_save_bookmark(struct applier *applier, struct dgraft_position position);
+
+/* applier_events.c */
+
+/* These two enclose dgraft_applier_run. */
+void dgraft_applier_begin_events(struct applier *applier);
+void dgraft_applier_end_events(struct applier *applier);
+/* Omits the events of the batch's commands that the state may have had before the start. */
+void dgraft_applier_omit_repeated(struct applier *applier, size_t commands);
+/* Call it before the ring is read. */
+void dgraft_applier_check_events(struct applier *applier);
 
 /* applier_unstored.c */
 

@@ -161,6 +161,7 @@ static size_t hand_over(struct applier *applier, size_t commands)
     const struct dgraft_applied *newest = &applier->batch[commands - 1];
     const struct dgraft_bookmark bookmark = dgraft_applier_bookmark_at(applier, newest->position, newest->log_time_ns);
     const dgraft_time_ns began_ns = dgraft_base_machine_clock_ns(applier->base);
+    dgraft_applier_omit_repeated(applier, commands);
     if (!run_machine(applier, commands, &bookmark)) {
         size_t stored = 0;
         while (stored + 1 < commands && dgraft_applier_has_applied(applier, applier->batch[stored].position.index)) {

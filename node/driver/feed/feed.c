@@ -1,18 +1,27 @@
-/* Keeps the waiters, and decides when each is answered (feed.h). */
+/* Takes the requests, and decides when each waiter is answered (feed.h). */
 #include "feed.h"
 
 #include "reply.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
-/* Serving takes one part in so many of the loop's time. */
-#define SHARE 8u
+/* Serving takes one part in so many of the loop's time, in slices of this length. */
+#define SHARE    8u
+#define SLICE_NS NS_PER_MS
 
 /* The share of this much idle time is saved up, so that a follower which has caught up is answered at once. */
-#define SAVED_MAX_NS (8 * NS_PER_MS)
+#define SAVED_MAX_NS (SHARE * SLICE_NS)
 
-/* A read that has met a hanging disk, or a pause of the process, must not keep the queue waiting many times as long. */
+/* A read that has met a hanging disk, or a pause of the process, must not keep the queues waiting many times as long. */
 #define PAUSE_MAX_NS (250 * NS_PER_MS)
+
+#define SWEEP_EVERY_NS NS_PER_S
+
+/* The next leader may have restarted lately, and have only newer events. So a cursor is renewed after this time, */
+#define CURSOR_AGE_NS (5 * NS_PER_S)
+/* and after each such part of the ring. */
+#define CURSOR_AGE_PART 4u
 
 void dgraft_feed_open(struct feed *feed, struct applier *applier)
 {
@@ -20,87 +29,29 @@ void dgraft_feed_open(struct feed *feed, struct applier *applier)
                           .log = applier->log,
                           .sender = applier->sender,
                           .requests = applier->requests,
-                          .applier = applier};
+                          .applier = applier,
+                          .ring = applier->base->options.machine.feed};
 }
 
 void dgraft_feed_close(struct feed *feed)
 {
-    for (enum feed_stage stage = 0; stage < FEED_STAGES; stage++) {
-        while (feed->lists[stage] != NULL) {
-            struct feed_waiter *waiter = feed->lists[stage];
-            feed->lists[stage] = waiter->next;
-            free(waiter);
-        }
-    }
+    dgraft_feed_visit_waiters(feed, dgraft_feed_free_waiter);
+    dgraft_feed_forget_prefixes(feed, UINT64_MAX);
+    free(feed->tables);
     free(feed->records.bytes);
     free(feed->page.bytes);
 }
 
-static void link_waiter(struct feed_waiter *waiter, enum feed_stage stage)
+static bool has_diverged(const struct feed *feed)
 {
-    struct feed_waiter **link = &waiter->feed->lists[stage];
-    while (*link != NULL) {
-        link = &(*link)->next;
-    }
-    *link = waiter;
-    waiter->next = NULL;
-    waiter->stage = stage;
+    return atomic_load_explicit(&feed->base->health.diverged, memory_order_relaxed);
 }
 
-static void unlink_waiter(struct feed_waiter *waiter)
+/* Events come from the state, and the log does not. */
+static bool may_serve(const struct feed *feed, const struct feed_facts *facts, enum feed_source source)
 {
-    struct feed_waiter **link = &waiter->feed->lists[waiter->stage];
-    while (*link != waiter) {
-        link = &(*link)->next;
-    }
-    *link = waiter->next;
-}
-
-static void move_waiter(struct feed_waiter *waiter, enum feed_stage stage)
-{
-    unlink_waiter(waiter);
-    link_waiter(waiter, stage);
-}
-
-static void free_waiter(struct feed *feed, struct feed_waiter *waiter)
-{
-    feed->count--;
-    free(waiter);
-}
-
-static struct feed_waiter *find_waiter(const struct feed *feed, const struct dgraft_client_request *asked)
-{
-    for (enum feed_stage stage = 0; stage < FEED_STAGES; stage++) {
-        for (struct feed_waiter *waiter = feed->lists[stage]; waiter != NULL; waiter = waiter->next) {
-            if (waiter->reply.answer.client == asked->client && waiter->reply.answer.sequence == asked->sequence) {
-                return waiter;
-            }
-        }
-    }
-    return NULL;
-}
-
-static bool is_silent(const struct feed_waiter *waiter)
-{
-    return waiter->feed->base->now_ns > waiter->heard_at_ns + CALLER_FORGET_NS;
-}
-
-/* No entry wakes the waiters of an idle cluster, so new requests remove the silent ones. */
-static void forget_silent(struct feed *feed)
-{
-    struct feed_waiter *next = NULL;
-    for (struct feed_waiter *waiter = feed->lists[FEED_RESTING]; waiter != NULL; waiter = next) {
-        next = waiter->next;
-        if (is_silent(waiter)) {
-            unlink_waiter(waiter);
-            free_waiter(feed, waiter);
-        }
-    }
-}
-
-static bool may_serve(const struct feed_facts *facts)
-{
-    return facts->leadership.own_term != 0 && !facts->leadership.is_behind;
+    return facts->leadership.own_term != 0 && !facts->leadership.is_behind &&
+           (source == FEED_OF_LOG || !has_diverged(feed));
 }
 
 /* A leader that is not ready names nobody: the client finds it again. */
@@ -111,25 +62,62 @@ static void send_away(struct feed_reply reply, const struct feed_facts *facts)
     dgraft_feed_reply(reply, DGRAFT_CLIENT_NOT_LEADER, address, strlen(address));
 }
 
-/* Answers a request that cannot wait here. Returns whether it did. */
-static bool turn_down(const struct feed *feed, const struct feed_facts *facts, struct feed_reply reply,
-                      const struct feed_request *asked)
+/* Decodes a request. Returns false after refusing one that no member of this program would take. */
+static bool read_request(const struct feed *feed, const struct dgraft_client_request *request,
+                         struct feed_waiter *model)
 {
-    if (!may_serve(facts)) {
-        send_away(reply, facts);
+    struct feed_request *asked = &model->asked;
+    char text[200];
+    if (!dgraft_feed_request_decode(request->kind, request->payload, request->payload_bytes, asked)) {
+        dgraft_feed_refuse(model->reply, CALLER_REJECTED,
+                           model->source == FEED_OF_LOG
+                               ? "a request for the log has 32 bytes, and asks for 4 KiB to 1 MiB"
+                               : "a request for events has 32 bytes, and a prefix of up to 4096");
+    } else if (asked->program != 0 && asked->program != caller_program_sum(model->program)) {
+        (void)snprintf(text, sizeof text, "its program is %s%s%s: check the address, and the program's name",
+                       model->program[0] != '\0' ? "\"" : "not named", model->program,
+                       model->program[0] != '\0' ? "\"" : "");
+        dgraft_feed_refuse(model->reply, CALLER_NO_FEED, text);
+    } else if (model->source == FEED_OF_EVENTS && feed->ring == NULL) {
+        dgraft_feed_refuse(model->reply, CALLER_NO_FEED, "its program publishes no events, or has turned that off");
+    } else {
+        return true;
+    }
+    return false;
+}
+
+/* Answers a request that cannot wait here. Returns whether it did. */
+static bool turn_down(const struct feed *feed, const struct feed_facts *facts, const struct feed_waiter *model)
+{
+    if (!may_serve(feed, facts, model->source)) {
+        send_away(model->reply, facts);
     } else if (facts->fingerprint == 0 && feed->log->durable < feed->applier->applied) {
-        dgraft_feed_reply(reply, DGRAFT_CLIENT_BUSY, "",
-                          0); /* it is read from an entry, which may not be stored here yet */
+        dgraft_feed_reply(model->reply, DGRAFT_CLIENT_BUSY, "", 0); /* its entry may not be stored here yet */
     } else if (facts->fingerprint == 0) {
-        dgraft_feed_refuse(reply, CALLER_REJECTED,
+        dgraft_feed_refuse(model->reply, CALLER_REJECTED,
                            "this cluster is too old to have a fingerprint, which tells its entries from another "
                            "cluster's; restore it from a backup once");
-    } else if (asked->fingerprint != 0 && asked->fingerprint != facts->fingerprint) {
-        dgraft_feed_refuse(reply, CALLER_GAP, "this is another cluster, as after a restore");
+    } else if (model->asked.fingerprint != 0 && model->asked.fingerprint != facts->fingerprint) {
+        dgraft_feed_refuse(model->reply, CALLER_GAP, "this is another cluster, as after a restore");
     } else {
         return false;
     }
     return true;
+}
+
+static bool rests(const struct feed *feed, const struct feed_waiter *waiter)
+{
+    return waiter->list == (waiter->prefix != NULL ? &waiter->prefix->resting : &feed->resting);
+}
+
+/* Only NOT_YET means that nothing has changed. While "now" is not confirmed, this leader may be cut off, and must not
+ * keep the client from looking for another one. */
+static void tell_to_wait(const struct feed *feed, const struct feed_waiter *waiter)
+{
+    if (waiter->list != &feed->confirming) {
+        dgraft_feed_refuse(waiter->reply, rests(feed, waiter) && !feed->is_stalled ? CALLER_NOT_YET : CALLER_QUEUED,
+                           "");
+    }
 }
 
 static void take_read(void *context, enum dgraft_status status, dgraft_node_id leader)
@@ -137,137 +125,254 @@ static void take_read(void *context, enum dgraft_status status, dgraft_node_id l
     struct feed_waiter *waiter = context;
     (void)leader;
     waiter->is_unconfirmed = status != DGRAFT_OK;
-    move_waiter(waiter, FEED_QUEUED);
+    dgraft_feed_move(waiter, &waiter->feed->queues[waiter->source]);
 }
 
-static void add_waiter(struct feed *feed, struct feed_reply reply, const struct feed_request *asked,
-                       const char *program)
+static void begin_wait(struct feed *feed, const struct feed_waiter *model)
 {
-    forget_silent(feed);
-    struct feed_waiter *waiter = feed->count < FEED_LOG_WAITERS_MAX ? malloc(sizeof *waiter) : NULL;
+    struct feed_waiter *waiter = dgraft_feed_add_waiter(feed, model);
     if (waiter == NULL) {
-        dgraft_feed_reply(reply, DGRAFT_CLIENT_BUSY, "", 0);
+        dgraft_feed_reply(model->reply, DGRAFT_CLIENT_BUSY, "", 0);
+        return;
+    }
+    if (waiter->asked.after != FEED_NOW) {
+        if (feed->next_at_ns > feed->base->now_ns) { /* or the client would send copies meanwhile */
+            tell_to_wait(feed, waiter);
+        }
         return;
     }
 
-    *waiter = (struct feed_waiter){.feed = feed,
-                                   .reply = reply,
-                                   .asked = *asked,
-                                   .program = program,
-                                   .heard_at_ns = feed->base->now_ns,
-                                   .read = {.context = waiter, .ready = take_read}};
-    feed->count++;
-    if (asked->after != FEED_NOW) {
-        link_waiter(waiter, FEED_QUEUED);
-        return;
-    }
-
-    link_waiter(waiter, FEED_CONFIRMING);
+    waiter->read = (struct dgraft_read){.context = waiter, .ready = take_read};
+    dgraft_feed_move(waiter, &feed->confirming);
     const enum dgraft_status status = dgraft_reads_submit(feed->requests, &waiter->read);
     if (status != DGRAFT_OK) {
         take_read(waiter, status, 0);
     }
 }
 
+static void admit_request(struct feed *feed, const struct feed_facts *facts, const struct feed_waiter *model)
+{
+    struct feed_waiter *waiter = dgraft_feed_find_waiter(feed, &model->reply.answer);
+    if (dgraft_sender_is_answering(feed->sender, &model->reply.to, &model->reply.answer) ||
+        turn_down(feed, facts, model)) {
+        return;
+    }
+    if (waiter == NULL) {
+        begin_wait(feed, model);
+        return;
+    }
+
+    waiter->reply.to = model->reply.to;
+    waiter->heard_at_ns = feed->base->now_ns;
+    tell_to_wait(feed, waiter);
+}
+
 void dgraft_feed_take_request(struct feed *feed, const struct feed_facts *facts, const struct dgraft_request *request,
                               const char *program)
 {
-    const struct feed_reply reply = {feed->sender, request->source,
-                                     answer_to(&request->request, DGRAFT_CLIENT_OK, NULL, 0)};
-    struct feed_request asked;
-    if (!dgraft_feed_request_decode(request->request.payload, request->request.payload_bytes, &asked)) {
-        dgraft_feed_refuse(reply, CALLER_REJECTED, "a request for the log has 32 bytes, and asks for 4 KiB to 1 MiB");
-        return;
+    const dgraft_time_ns began_ns = dgraft_base_clock_ns(feed->base);
+    struct feed_waiter model = {
+        .feed = feed,
+        .source = request->request.kind == FEED_LOG ? FEED_OF_LOG : FEED_OF_EVENTS,
+        .reply = {feed->sender, request->source, answer_to(&request->request, DGRAFT_CLIENT_OK, NULL, 0)},
+        .program = program,
+        .begun_ns = feed->base->now_ns,
+        .heard_at_ns = feed->base->now_ns};
+    if (read_request(feed, &request->request, &model)) {
+        model.clear = model.asked.after;
+        admit_request(feed, facts, &model);
     }
-    if (dgraft_sender_is_answering(feed->sender, &reply.to, &reply.answer) || turn_down(feed, facts, reply, &asked)) {
-        return;
-    }
-
-    struct feed_waiter *waiter = find_waiter(feed, &request->request);
-    if (waiter == NULL) {
-        add_waiter(feed, reply, &asked, program);
-        return;
-    }
-
-    /* A leader that may be cut off must not keep a client from looking for another one. */
-    waiter->reply.to = reply.to;
-    waiter->heard_at_ns = feed->base->now_ns;
-    if (waiter->stage != FEED_CONFIRMING) {
-        dgraft_feed_refuse(reply, CALLER_NOT_YET, "");
-    }
+    dgraft_feed_charge(feed, dgraft_base_clock_ns(feed->base) - began_ns);
 }
 
-/* Answers a waiter whose turn has come. Returns false if nothing follows its cursor yet. */
-static bool answer_waiter(struct feed *feed, const struct feed_facts *facts, const struct feed_waiter *waiter)
+static bool is_silent(const struct feed *feed, const struct feed_waiter *waiter)
 {
-    if (!may_serve(facts) || waiter->is_unconfirmed) {
+    return feed->base->now_ns > waiter->heard_at_ns + CALLER_FORGET_NS;
+}
+
+static enum feed_outcome answer_waiter(struct feed *feed, const struct feed_facts *facts, struct feed_waiter *waiter)
+{
+    if (is_silent(feed, waiter)) {
+        return FEED_ANSWERED;
+    }
+    if (!may_serve(feed, facts, waiter->source) || waiter->is_unconfirmed) {
         send_away(waiter->reply, facts);
-    } else if (waiter->asked.after == FEED_NOW) {
-        dgraft_feed_answer_present(feed, facts, waiter);
-    } else if (waiter->asked.after < dgraft_feed_readable(feed)) {
-        dgraft_feed_answer_records(feed, facts, waiter);
-    } else {
-        dgraft_feed_refuse(waiter->reply, CALLER_NOT_YET, "");
-        return false;
+        return FEED_ANSWERED;
     }
-    return true;
+    return waiter->source == FEED_OF_LOG ? dgraft_feed_answer_log(feed, facts, waiter)
+                                         : dgraft_feed_answer_events(feed, facts, waiter);
 }
 
-static void serve_first(struct feed *feed, const struct feed_facts *facts)
+static void serve_waiter(struct feed *feed, const struct feed_facts *facts, struct feed_waiter *waiter)
 {
-    struct feed_waiter *waiter = feed->lists[FEED_QUEUED];
-    feed->lists[FEED_QUEUED] = waiter->next;
-    if (is_silent(waiter) || answer_waiter(feed, facts, waiter)) {
-        free_waiter(feed, waiter);
-    } else {
-        link_waiter(waiter, FEED_RESTING);
+    switch (answer_waiter(feed, facts, waiter)) {
+    case FEED_ANSWERED:
+        dgraft_feed_free_waiter(feed, waiter);
+        break;
+    case FEED_HAS_NOTHING:
+        dgraft_feed_move(waiter, waiter->prefix != NULL ? &waiter->prefix->resting : &feed->resting);
+        feed->turns_away = false;
+        tell_to_wait(feed, waiter);
+        break;
+    case FEED_LACKS_ROOM:
+        dgraft_feed_move(waiter, &feed->blocked);
+        feed->turns_away = false;
+        break;
     }
 }
 
-static void wake_resting(struct feed *feed, const struct feed_facts *facts)
+/* Queues a resting waiter for events, which has none up to `matched`. */
+static void wake_resting(struct feed *feed, struct feed_waiter *waiter)
 {
-    struct feed_waiter *next = NULL;
-    feed->served = dgraft_feed_readable(feed);
-    for (struct feed_waiter *waiter = feed->lists[FEED_RESTING]; waiter != NULL; waiter = next) {
-        next = waiter->next;
-        if (waiter->asked.after < feed->served || !may_serve(facts)) {
-            move_waiter(waiter, FEED_QUEUED);
-        }
+    waiter->clear = dgraft_max(waiter->clear, feed->matched);
+    dgraft_feed_move(waiter, &feed->queues[FEED_OF_EVENTS]);
+}
+
+static bool awaits_events(const struct feed *feed, const struct feed_waiter *waiter)
+{
+    return waiter->prefix != NULL && rests(feed, waiter);
+}
+
+static void wake_if_due(struct feed *feed, struct feed_waiter *waiter)
+{
+    if (!awaits_events(feed, waiter) || waiter->asked.after >= feed->matched) {
+        return;
+    }
+    if (feed->base->now_ns >= waiter->begun_ns + CURSOR_AGE_NS) {
+        waiter->asked.due = feed->matched;
+    }
+    if (waiter->asked.after < feed->aging.stale || (waiter->asked.due != 0 && waiter->asked.due <= feed->matched)) {
+        wake_resting(feed, waiter);
     }
 }
 
-static void charge_time(struct feed *feed, dgraft_time_ns cost_ns)
+static void sweep_waiter(struct feed *feed, struct feed_waiter *waiter)
+{
+    if (waiter->list != &feed->confirming && is_silent(feed, waiter)) {
+        dgraft_feed_free_waiter(feed, waiter);
+    } else {
+        wake_if_due(feed, waiter);
+    }
+}
+
+/* The calls of a consumer may time out before any waiter is old, so cursors have an age of their own. */
+static void sweep(struct feed *feed)
 {
     const dgraft_time_ns now_ns = feed->base->now_ns;
-    const dgraft_time_ns from_ns = dgraft_max(feed->next_at_ns, dgraft_sub_or_zero(now_ns, SAVED_MAX_NS));
-    feed->next_at_ns = dgraft_min(from_ns + SHARE * cost_ns, now_ns + cost_ns + PAUSE_MAX_NS);
+    const dgraft_index applied = feed->applier->applied;
+    struct feed_aging *aging = &feed->aging;
+    if (now_ns >= aging->at_ns) {
+        aging->stale = dgraft_max(aging->stale, aging->next);
+        aging->next = applied;
+        aging->at_ns = now_ns + CURSOR_AGE_NS;
+    }
+
+    feed->is_stalled = applied == feed->swept_applied && applied < feed->swept_commit;
+    feed->swept_applied = applied;
+    feed->swept_commit = feed->base->commit;
+    feed->sweep_at_ns = now_ns + SWEEP_EVERY_NS;
+    dgraft_feed_visit_waiters(feed, sweep_waiter);
+    dgraft_feed_forget_prefixes(feed, dgraft_sub_or_zero(now_ns, CALLER_FORGET_NS));
+    dgraft_feed_sweep_readers(feed);
+}
+
+static void wake_for_events(struct feed *feed)
+{
+    dgraft_applier_check_events(feed->applier);
+    dgraft_feed_match(feed);
+    if (feed->ring->added_bytes - feed->aging.bytes >= feed->ring->bytes_max / CURSOR_AGE_PART) {
+        feed->aging.bytes = feed->ring->added_bytes;
+        feed->aging.stale = feed->matched;
+        dgraft_feed_visit_waiters(feed, wake_if_due);
+    }
+}
+
+static void dismiss_waiter(struct feed *feed, struct feed_waiter *waiter)
+{
+    if (awaits_events(feed, waiter)) {
+        wake_resting(feed, waiter);
+    }
+}
+
+/* Queues the waiters that have something to read, or cannot wait here any longer. */
+static void wake_waiters(struct feed *feed, const struct feed_facts *facts)
+{
+    if (feed->prefix_count > 0) {
+        wake_for_events(feed);
+    }
+    if (feed->served != dgraft_feed_readable(feed)) {
+        feed->served = dgraft_feed_readable(feed);
+        dgraft_feed_wake_list(feed, &feed->resting);
+    }
+    if (!feed->turns_away && !may_serve(feed, facts, FEED_OF_EVENTS)) {
+        feed->turns_away = true;
+        dgraft_feed_visit_waiters(feed, dismiss_waiter);
+        dgraft_feed_wake_list(feed, &feed->blocked);
+    }
+    if (!may_serve(feed, facts, FEED_OF_LOG)) {
+        dgraft_feed_wake_list(feed, &feed->resting);
+    }
+    if (feed->base->now_ns >= feed->sweep_at_ns) {
+        sweep(feed);
+    }
+}
+
+static bool has_queued(const struct feed *feed)
+{
+    return feed->queues[FEED_OF_LOG].first != NULL || feed->queues[FEED_OF_EVENTS].first != NULL;
+}
+
+/* The queues take turns. */
+static struct feed_waiter *pick_next(struct feed *feed)
+{
+    do {
+        feed->next_source = feed->next_source == FEED_OF_LOG ? FEED_OF_EVENTS : FEED_OF_LOG;
+    } while (feed->queues[feed->next_source].first == NULL);
+    return feed->queues[feed->next_source].first;
+}
+
+void dgraft_feed_charge(struct feed *feed, dgraft_time_ns cost_ns)
+{
+    const dgraft_time_ns from_ns = dgraft_max(feed->next_at_ns, dgraft_sub_or_zero(feed->base->now_ns, SAVED_MAX_NS));
+    feed->next_at_ns = dgraft_min(from_ns + SHARE * cost_ns, feed->served_at_ns + PAUSE_MAX_NS);
 }
 
 void dgraft_feed_serve(struct feed *feed, const struct feed_facts *facts)
 {
-    wake_resting(feed, facts);
-    while (feed->lists[FEED_QUEUED] != NULL && feed->next_at_ns <= feed->base->now_ns) {
-        const dgraft_time_ns began_ns = dgraft_base_clock_ns(feed->base);
-        serve_first(feed, facts);
-        charge_time(feed, dgraft_base_clock_ns(feed->base) - began_ns);
+    const dgraft_time_ns began_ns = dgraft_base_clock_ns(feed->base);
+    wake_waiters(feed, facts);
+    if (!has_queued(feed) || feed->next_at_ns > feed->base->now_ns) {
+        dgraft_feed_charge(feed, dgraft_base_clock_ns(feed->base) - began_ns);
+        return;
     }
+
+    do {
+        serve_waiter(feed, facts, pick_next(feed));
+    } while (has_queued(feed) && dgraft_base_clock_ns(feed->base) - began_ns < SLICE_NS);
+    dgraft_sender_flush_all(feed->sender); /* the system calls take most of the time */
+
+    const dgraft_time_ns cost_ns = dgraft_base_clock_ns(feed->base) - began_ns;
+    feed->served_at_ns = feed->base->now_ns + cost_ns;
+    dgraft_feed_charge(feed, cost_ns);
+}
+
+/* Returns whether wake_waiters may find any. */
+static bool has_news(const struct feed *feed)
+{
+    if (feed->resting.first != NULL && (dgraft_feed_readable(feed) != feed->served || !feed->base->leads)) {
+        return true;
+    }
+    return feed->prefix_count > 0 && (feed->applier->applied != feed->matched ||
+                                      (!feed->turns_away && (!feed->base->leads || has_diverged(feed))));
 }
 
 dgraft_time_ns dgraft_feed_wake_at(const struct feed *feed)
 {
-    if (feed->lists[FEED_RESTING] != NULL && (dgraft_feed_readable(feed) != feed->served || !feed->base->leads)) {
+    if (!dgraft_feed_is_in_use(feed)) {
+        return UINT64_MAX;
+    }
+    if (has_news(feed)) {
         return 0;
     }
-    return feed->lists[FEED_QUEUED] != NULL ? feed->next_at_ns : UINT64_MAX;
-}
-
-const char *dgraft_feed_check(const struct feed *feed)
-{
-    uint32_t count = 0;
-    for (enum feed_stage stage = 0; stage < FEED_STAGES; stage++) {
-        for (const struct feed_waiter *waiter = feed->lists[stage]; waiter != NULL; waiter = waiter->next) {
-            count += waiter->stage == stage;
-        }
-    }
-    return count == feed->count ? NULL : "each waiter of the feed is in the list of its stage";
+    return has_queued(feed) ? dgraft_min(feed->next_at_ns, feed->sweep_at_ns) : feed->sweep_at_ns;
 }

@@ -3,14 +3,7 @@
 
 #include <stdio.h>
 
-static void encode_head(const struct feed *feed, const struct feed_facts *facts, dgraft_index through, uint8_t *out)
-{
-    dgraft_put_u64(out, facts->fingerprint);
-    dgraft_put_u64(out + 8, through);
-    dgraft_put_u64(out + 16, feed->applier->applied);
-}
-
-void dgraft_feed_answer_present(struct feed *feed, const struct feed_facts *facts, const struct feed_waiter *waiter)
+static void answer_present(struct feed *feed, const struct feed_facts *facts, const struct feed_waiter *waiter)
 {
     const dgraft_index applied = feed->applier->applied;
     struct feed_present present = {.term = dgraft_log_term_at(feed->log, applied),
@@ -31,7 +24,7 @@ void dgraft_feed_answer_present(struct feed *feed, const struct feed_facts *fact
     (void)snprintf(present.program, sizeof present.program, "%s", waiter->program);
 
     uint8_t answer[FEED_ANSWER_BYTES + FEED_PRESENT_BYTES];
-    encode_head(feed, facts, applied, answer);
+    dgraft_feed_encode_head(feed, facts, applied, answer);
     dgraft_feed_present_encode(&present, answer + FEED_ANSWER_BYTES);
     dgraft_feed_reply(waiter->reply, DGRAFT_CLIENT_OK, answer, sizeof answer);
 }
@@ -54,7 +47,7 @@ static void refuse_records(struct feed *feed, struct feed_reply reply, enum dgra
 static void answer_page(struct feed *feed, const struct feed_facts *facts, const struct feed_waiter *waiter,
                         struct log_read page)
 {
-    encode_head(feed, facts, waiter->asked.after + page.count, feed->page.bytes);
+    dgraft_feed_encode_head(feed, facts, waiter->asked.after + page.count, feed->page.bytes);
     dgraft_feed_reply(waiter->reply, DGRAFT_CLIENT_OK, feed->page.bytes, FEED_ANSWER_BYTES + page.bytes);
 }
 
@@ -108,7 +101,7 @@ static bool admit_cursor(struct feed *feed, const struct feed_waiter *waiter)
     return true;
 }
 
-void dgraft_feed_answer_records(struct feed *feed, const struct feed_facts *facts, const struct feed_waiter *waiter)
+static void answer_records(struct feed *feed, const struct feed_facts *facts, const struct feed_waiter *waiter)
 {
     const struct feed_request *asked = &waiter->asked;
     const struct health *health = &feed->base->health;
@@ -132,4 +125,17 @@ void dgraft_feed_answer_records(struct feed *feed, const struct feed_facts *fact
     } else {
         answer_from_storage(feed, facts, waiter);
     }
+}
+
+enum feed_outcome dgraft_feed_answer_log(struct feed *feed, const struct feed_facts *facts,
+                                         const struct feed_waiter *waiter)
+{
+    if (waiter->asked.after == FEED_NOW) {
+        answer_present(feed, facts, waiter);
+    } else if (waiter->asked.after < dgraft_feed_readable(feed)) {
+        answer_records(feed, facts, waiter);
+    } else {
+        return FEED_HAS_NOTHING;
+    }
+    return FEED_ANSWERED;
 }

@@ -105,6 +105,14 @@ bool dgraft_sender_is_answering(struct sender *sender, const struct dgraft_addre
 /* As dgraft_driver_answer. Returns false if there is no room for its fragments. */
 bool dgraft_sender_answer(struct sender *sender, const struct dgraft_address *to,
                           const struct dgraft_client_answer *answer);
+/* Returns whether an answer with this payload surely needs no fragments. */
+bool dgraft_sender_fits_datagram(const struct sender *sender, size_t payload_bytes);
+/* Return the memory of the answers that are under way to an address in fragments; that of all messages that share their
+ * fragment layer; and the limit of that. */
+size_t dgraft_sender_unacknowledged_bytes(const struct sender *sender, const struct dgraft_address *to);
+size_t dgraft_sender_outgoing_bytes(const struct sender *sender);
+size_t dgraft_sender_fragment_memory(const struct sender *sender);
+void dgraft_sender_cancel_answers(struct sender *sender, const struct dgraft_address *to);
 /* Sends the answers that the state machine gave while it applied. */
 void dgraft_sender_send_deferred(struct sender *sender);
 /* Answers at once, also in a brief turn. */

@@ -1,5 +1,6 @@
 /* Sends answers to clients. An answer that the state machine gives while it applies is kept until it has returned,
  * because another thread may be using the transport. */
+#include "fragment_private.h"
 #include "reply.h"
 #include "sender_parts.h"
 
@@ -79,12 +80,38 @@ bool dgraft_sender_answer(struct sender *sender, const struct dgraft_address *to
     return send_answer(sender, to, answer);
 }
 
+static struct dgraft_fragments *fragments_of_answers(const struct sender *sender)
+{
+    return sender->client_fragments != NULL ? sender->client_fragments : sender->fragments;
+}
+
 bool dgraft_sender_is_answering(struct sender *sender, const struct dgraft_address *to,
                                 const struct dgraft_client_answer *answer)
 {
-    struct dgraft_fragments *fragments =
-        sender->client_fragments != NULL ? sender->client_fragments : sender->fragments;
-    return dgraft_fragments_has_key(fragments, sender->base->now_ns, to, answer_key(answer));
+    return dgraft_fragments_has_key(fragments_of_answers(sender), sender->base->now_ns, to, answer_key(answer));
+}
+
+bool dgraft_sender_fits_datagram(const struct sender *sender, size_t payload_bytes)
+{
+    return payload_bytes == 0 ||
+           DGRAFT_FRAME_HEAD_MAX + payload_bytes <= sender_client_transport(sender)->datagram_bytes_max;
+}
+
+size_t dgraft_sender_unacknowledged_bytes(const struct sender *sender, const struct dgraft_address *to)
+{
+    return dgraft_fragments_bytes_to(fragments_of_answers(sender), to);
+}
+
+size_t dgraft_sender_outgoing_bytes(const struct sender *sender)
+{
+    struct dgraft_fragments_stats stats;
+    dgraft_fragments_stats(fragments_of_answers(sender), &stats);
+    return stats.outgoing_bytes;
+}
+
+void dgraft_sender_cancel_answers(struct sender *sender, const struct dgraft_address *to)
+{
+    dgraft_fragments_cancel(fragments_of_answers(sender), to);
 }
 
 void dgraft_sender_answer_now(struct sender *sender, const struct dgraft_request *request,

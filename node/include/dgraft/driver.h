@@ -56,6 +56,7 @@ struct dgraft_applied {
 };
 
 struct dgraft_snapshot_writer; /* opaque */
+struct dgraft_feed_ring;
 
 /* Adds bytes to the snapshot being made. Returns false if there is no memory; the snapshot is then abandoned. */
 bool dgraft_snapshot_write(struct dgraft_snapshot_writer *writer, const void *bytes, size_t size);
@@ -172,6 +173,7 @@ struct dgraft_state_machine {
      * size, and that is 1 MiB or more, a new snapshot is made soon to free disk space, unless snapshots are made only
      * on request. NULL: a state that has shrunk causes no early snapshot. */
     uint64_t (*state_bytes)(void *context);
+    struct dgraft_feed_ring *feed; /* belongs to replica.h and raftd: leave it NULL */
 };
 
 /* The outcome of a proposal, or of a change of the members. */

@@ -40,6 +40,8 @@
 #ifndef DGRAFT_KV_H
 #define DGRAFT_KV_H
 
+#include "feed.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -125,6 +127,22 @@ enum dgraft_kv_end dgraft_kv_list(struct dgraft_kv *kv, const void *prefix, size
 /* The same without fetching the values: `value` is NULL, and `size` is the value's size. */
 enum dgraft_kv_end dgraft_kv_list_keys(struct dgraft_kv *kv, const void *prefix, size_t prefix_size,
                                        dgraft_kv_visit *visit, void *context, char *why);
+
+/* ---- Watching. ---- */
+
+/* Calls `visit` for each change of a key that begins with `prefix`, as feed.h describes: PUT for each put that took
+ * effect, and DELETE for each delete that removed a key. `visit` may call any function of this header.
+ *
+ * With an empty cursor, and after any gap, it first gives RESET, which means "forget all keys", and empties the cursor.
+ * Then come the keys as PUTs with index 0, the changes made meanwhile, and READY. Before READY, a value may go back. At
+ * READY, the keys are those of the store at the cursor. CURSOR follows each later page of changes. The cursor advances
+ * just before these two, and only then, so store it there.
+ *
+ * Returns DONE when `visit` returns false. Returns NOT_DONE after dgraft_kv_stop, or if an outage outlasts the client's
+ * timeout: call it again with the same cursor. While nothing changes, it waits for any time. */
+enum dgraft_kv_end dgraft_kv_watch(struct dgraft_kv *kv, const void *prefix, size_t prefix_size,
+                                   struct dgraft_feed_cursor *cursor, dgraft_feed_visit *visit, void *context,
+                                   char *why);
 
 /* ---- Closing. ---- */
 

@@ -1,5 +1,5 @@
-/* Asynchronous commands and reads, results of any size, and local reads. The following rules hold for all functions of
- * replica.h.
+/* Asynchronous commands and reads, results of any size, events, and local reads. The following rules hold for all
+ * functions of replica.h.
  *
  * A thread that is cancelled (pthread_cancel) during a call completes that call, and is cancelled in its next call at
  * the latest.
@@ -176,6 +176,15 @@ bool dgraft_replica_get_context(struct dgraft_replica_context *context);
  * `query` gives its answer with this function, too. caller.h has the limits for callers. Outside `apply` and `query`,
  * it silently does nothing, so a reply cannot be given later or from another thread. */
 void dgraft_replica_reply(const void *bytes, size_t size);
+
+/* For `apply` only: publishes an *event*, which callers get in order with dgraft_caller_follow. They choose events by
+ * a prefix of the topic. Both arguments are copied. feed.h has the guarantees and the limits; a command that exceeds
+ * those is a gap for all consumers, and is logged. Outside `apply`, it silently does nothing.
+ *
+ * Events must depend on the state and the command alone, like the state: a consumer gets them from whichever member
+ * leads. So a program that changes what it publishes, or begins to publish, must do so from a new `version` of the
+ * cluster on. */
+void dgraft_replica_publish(const char *topic, const void *data, size_t size);
 
 /* For `query` only: rejects the query, and discards any reply made before or after this call. The caller's call ends as
  * NOT_DONE, and its `why` has the first 400 bytes of this sentence, escaped for printing as caller.h describes. Outside

@@ -69,23 +69,23 @@ enum dgraft_replica_finding {
     DGRAFT_REPLICA_FOUND_SAVE_LOAD = 2, /* `save` and `load` do not keep the state */
     DGRAFT_REPLICA_FOUND_VERSION = 3,   /* the older program disagrees before the cluster's version has risen */
     DGRAFT_REPLICA_FOUND_RESULTS = 4,   /* only results differ, probably in unset padding */
-    DGRAFT_REPLICA_FOUND_CRASH = 5,     /* one of your functions crashed, exited, hung, or returned too many bytes */
+    DGRAFT_REPLICA_FOUND_CRASH = 5,     /* one of your functions crashed, exited, hung, or gave too many bytes */
     DGRAFT_REPLICA_NOT_CHECKED = 6,     /* wrong options or files, a missed comparison, or a fault that may be no bug */
     DGRAFT_REPLICA_FOUND_DISK = 7       /* only with `open`: a batch, the bookmark, `roll_back` or a view is wrong */
 };
 
 struct dgraft_replica_check_report {
-    /* The first command after which the states differ, or else the first whose results differ. If a state differs as
-     * soon as it is loaded, the last command before `save`. If a function fails, the last command that was given to
-     * `apply`. 0: no command. */
+    /* The first command after which the states differ, or else the first whose events or results differ. If a state
+     * differs as soon as it is loaded, the last command before `save`. If a function fails, the last command that was
+     * given to `apply`. 0: no command. */
     uint64_t index;
     bool states_differ;
     bool results_differ;
     char why[DGRAFT_REPLICA_WHY_BYTES]; /* what was found and what to do; or what was checked, and what was not */
 };
 
-/* Runs commands as members would, in about forty forked processes, and compares results and states. Let your test fail
- * unless it returns FOUND_NOTHING. `report`, which may be NULL, also says what was not checked.
+/* Runs commands as members would, in about forty forked processes, and compares results, events and states. Let your
+ * test fail unless it returns FOUND_NOTHING. `report`, which may be NULL, also says what was not checked.
  *
  *     options  It uses `state`, which must be as before the first command, `apply`, `save`, `freeze`, `load` or
  *              `load_from`, `digest`, `version` and `program`. `commit` needs `open`. `own_loop` is ignored.

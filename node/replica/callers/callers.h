@@ -120,9 +120,10 @@ static inline bool dgraft_callers_has_ready(const struct callers *callers)
     return callers->ready.first != NULL || callers->questions.first != NULL || callers->waiters.round.first != NULL;
 }
 
-static inline bool dgraft_replica_takes_calls(const struct dgraft_replica_options *program)
+/* Nobody knows whether `apply` will publish, so a program needs no callback to have callers. */
+static inline bool dgraft_replica_takes_calls(const struct dgraft_replica *replica)
 {
-    return program->accept != NULL || program->query != NULL;
+    return !replica->private_options.publishes_nothing;
 }
 
 /* callers.c */

@@ -60,6 +60,7 @@ struct check_record {
     uint8_t result[DGRAFT_REPLICA_RESULT_BYTES_MAX];
     uint64_t unstable; /* one bit for each byte of the result that later runs ignore */
     uint64_t digest;
+    uint64_t events; /* a hash of them */
     uint32_t result_bytes;
     unsigned failed; /* in any run: one bit for each enum check_function */
     bool has_digest;
@@ -151,6 +152,7 @@ enum check_end {
     CHECK_SIGNALLED,
     CHECK_HUNG,
     CHECK_LONG_RESULT,
+    CHECK_LONG_EVENTS,
     CHECK_LOAD_REFUSED,
     CHECK_LOAD_DIFFERS, /* from the digest in the file */
     CHECK_STATE_LOST,
@@ -175,6 +177,7 @@ struct check_outcome {
     size_t state_at;    /* the first point with different digests, or CHECK_NO_POINT */
     size_t result_at;   /* the point after the first command with different results, or CHECK_NO_POINT */
     size_t result_byte; /* the first byte in which these differ */
+    size_t events_at;   /* the point after the first command with different events; 0: none */
     bool result_set;    /* some results differ in more than bytes that are known to be unset */
 };
 

@@ -2,6 +2,7 @@
 #include "c_locale.h"
 #include "replica_check.h"
 
+#include <dgraft/feed.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -128,10 +129,11 @@ enum dgraft_replica_finding dgraft_check_judge(const struct check *check, const 
         return DGRAFT_REPLICA_NOT_CHECKED;
     }
     if (outcome->end == CHECK_EXITED || outcome->end == CHECK_SIGNALLED || outcome->end == CHECK_HUNG ||
-        outcome->end == CHECK_LONG_RESULT) {
+        outcome->end == CHECK_LONG_RESULT || outcome->end == CHECK_LONG_EVENTS) {
         return DGRAFT_REPLICA_FOUND_CRASH;
     }
-    if (outcome->end == CHECK_COMPLETE && outcome->state_at == CHECK_NO_POINT && outcome->result_at == CHECK_NO_POINT) {
+    if (outcome->end == CHECK_COMPLETE && outcome->state_at == CHECK_NO_POINT && outcome->result_at == CHECK_NO_POINT &&
+        outcome->events_at == 0) {
         return DGRAFT_REPLICA_FOUND_NOTHING;
     }
     if (dgraft_check_tests_store(run)) {
@@ -149,8 +151,9 @@ enum dgraft_replica_finding dgraft_check_judge(const struct check *check, const 
     }
 
     const bool has_digest = check->programs[CHECK_CURRENT]->digest != NULL;
-    return outcome->state_at == CHECK_NO_POINT && (has_digest || !outcome->result_set) ? DGRAFT_REPLICA_FOUND_RESULTS
-                                                                                       : DGRAFT_REPLICA_FOUND_APPLY;
+    const bool only_results = outcome->state_at == CHECK_NO_POINT && outcome->events_at == 0;
+    return only_results && (has_digest || !outcome->result_set) ? DGRAFT_REPLICA_FOUND_RESULTS
+                                                                : DGRAFT_REPLICA_FOUND_APPLY;
 }
 
 static const char *function_name(enum check_function function)
@@ -182,6 +185,10 @@ static void add_failure(struct check_verdict *verdict, const struct check *check
         break;
     case CHECK_LONG_RESULT:
         add_text(verdict, "%s returned more than %u bytes", name, DGRAFT_REPLICA_RESULT_BYTES_MAX);
+        break;
+    case CHECK_LONG_EVENTS:
+        add_text(verdict, "%s published a topic of more than %u bytes, or events of more than %u", name,
+                 DGRAFT_FEED_TOPIC_BYTES_MAX, DGRAFT_FEED_COMMAND_BYTES_MAX);
         break;
     case CHECK_LOAD_REFUSED:
         add_text(verdict, "%s returned false for the state that was saved", name);
@@ -226,6 +233,12 @@ static void add_failure(struct check_verdict *verdict, const struct check *check
 static void add_difference(struct check_verdict *verdict, const struct check *check, const struct check_run *run,
                            const struct check_outcome *outcome)
 {
+    if (outcome->state_at == CHECK_NO_POINT && outcome->events_at != 0) {
+        add_text(verdict, "the published events first differ ");
+        add_point(verdict, check, "at", outcome->events_at);
+        verdict->report.index = index_at(check, outcome->events_at);
+        return;
+    }
     if (outcome->state_at == CHECK_NO_POINT) {
         add_text(verdict, "the results first differ ");
         add_point(verdict, check, "at", outcome->result_at);

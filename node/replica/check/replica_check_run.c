@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+#include <xxhash.h>
 
 /* The first run spends this long on digests, and takes at least so many. The others take theirs at the same points. */
 #define DIGESTS_NS (20 * NS_PER_MS)
@@ -125,13 +126,39 @@ static void join_batch(size_t point)
 static void apply_command(size_t point, struct dgraft_remembered *result)
 {
     struct dgraft_applied command = self.check->input.commands[point - 1];
+    struct dgraft_feed_ring *feed = &self.check->replica->feed;
     command.remembered = result;
     if (dgraft_check_is_on_disk(self.check)) {
         join_batch(point);
     }
     dgraft_check_enter(self.check, CHECK_IN_APPLY, point);
+    dgraft_feed_ring_reset(feed, 0);
     dgraft_calls_apply(self.check->replica, &command, 1);
     dgraft_check_end_if_failed(self.check);
+    if (feed->too_large != 0) {
+        dgraft_check_end_run(self.check, CHECK_LONG_EVENTS);
+    }
+    if (feed->floor != 0) { /* the events found no memory */
+        dgraft_check_end_run(self.check, CHECK_NO_RESOURCES);
+    }
+}
+
+/* The ring has only the events of the last command. The run goes on, because different states would be the cause. */
+static void compare_events(size_t point)
+{
+    const struct dgraft_feed_ring *feed = &self.check->replica->feed;
+    struct check_record *record = &self.check->shared->records[point];
+    uint64_t hash = 0;
+    for (size_t i = 0; i < feed->count; i++) {
+        hash =
+            XXH3_64bits_withSeed(dgraft_feed_ring_chunk(feed, i)->bytes, dgraft_feed_ring_chunk(feed, i)->used, hash);
+    }
+
+    if (self.run->role == CHECK_FIRST) {
+        record->events = hash;
+    } else if (record->events != hash && self.outcome->events_at == 0) {
+        self.outcome->events_at = point;
+    }
 }
 
 static void note_result_difference(size_t point, size_t byte, bool is_unset)
@@ -404,6 +431,7 @@ __attribute__((noinline)) static void run_commands(void)
         struct dgraft_remembered result = {.size = 0};
         apply_command(point, &result);
         compare_result(point, &result);
+        compare_events(point);
         act_if_planned(point);
         compare_digest(point);
     }
@@ -435,6 +463,7 @@ _Noreturn void dgraft_check_run(const struct check *check, const struct check_ru
     }
 
     self.program = dgraft_check_is_on_disk(check) ? dgraft_check_open_store(check, run) : check->programs[run->program];
+    check->replica->feed.bytes_max = DGRAFT_FEED_COMMAND_BYTES_MAX;
     check->replica->program = *self.program;
     check->replica->program.apply = apply_on_filled_stack;
     if (run->role == CHECK_SECOND) {

@@ -15,7 +15,7 @@ from xml.etree.ElementTree import Element, fromstring
 
 STORED = Path(__file__).with_name("interface.txt")
 HEADERS = ("replica.h", "replica_abi.h", "replica_async.h", "replica_disk.h", "replica_operations.h",
-           "replica_restore.h", "replica_testing.h", "kv.h", "caller.h")
+           "replica_restore.h", "replica_testing.h", "kv.h", "caller.h", "feed.h")
 # The library never translates these: one is an array in the middle of the status, and the other is the table itself.
 NOT_SIZED = ("dgraft_replica_member", "dgraft_replica_sizes")
 # caller.h passes no sizes. A new option needs a function dgraft_caller_open_sized first.

@@ -174,7 +174,7 @@ void archive_rig_ask(dgraft_node_id node, uint64_t client, uint64_t sequence, co
                                                        .kind = FEED_LOG,
                                                        .payload = payload,
                                                        .payload_bytes = (uint32_t)size}};
-    dgraft_driver_take_log_request(rig.cluster.nodes[node - 1].driver, &request, "raftd");
+    dgraft_driver_take_feed_request(rig.cluster.nodes[node - 1].driver, &request, "raftd");
 }
 
 void archive_rig_pass(dgraft_time_ns duration_ns)
@@ -185,7 +185,7 @@ void archive_rig_pass(dgraft_time_ns duration_ns)
         require(archiver_step(&rig.archiver, &next_ns, &why) == DGRAFT_OK);
         for (size_t slot = 0; slot < 2; slot++) {
             if (rig.waiting[slot] != NULL) {
-                archive_rig_ask(1, ARCHIVER, rig.sequences[slot], rig.waiting[slot]->payload, FEED_LOG_REQUEST_BYTES);
+                archive_rig_ask(1, ARCHIVER, rig.sequences[slot], rig.waiting[slot]->payload, FEED_REQUEST_BYTES);
             }
         }
         small_cluster_pass(&rig.cluster, STEP_NS);

@@ -37,12 +37,12 @@ static void ask(struct input *input, dgraft_node_id node, unsigned variant)
     const uint64_t client = input_number(input);
     const uint64_t sequence = input_number(input);
     struct feed_request request = {.fingerprint = variant % 2};
-    uint8_t payload[FEED_LOG_REQUEST_BYTES];
+    uint8_t payload[FEED_REQUEST_BYTES];
     request.after = input_number(input);
     request.time_ns = variant >> 1;
     request.offset = 16u * input_byte(input);
     request.size = (uint32_t)(FEED_PAGE_BYTES_MIN * input_number(input));
-    dgraft_feed_request_encode(&request, payload);
+    dgraft_feed_request_encode(FEED_LOG, &request, payload);
     archive_rig_ask(node, client, sequence, payload, sizeof payload);
 }
 

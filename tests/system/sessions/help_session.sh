@@ -43,7 +43,7 @@ serve_briefly() {
 raftctl() {
     case "$1 ${2:-}" in
     *' --help') command raftctl "$@" ;;
-    serve\ * | archive\ *) serve_briefly raftctl "$@" ;;
+    serve\ * | archive\ * | watch\ *) serve_briefly raftctl "$@" ;;
     member\ add) { [ "$3" = --help ] || { pids[${3%%=*}]=$! && ready "${3%%=*}"; }; } && operate "$@" ;;
     sim\ --seed) command raftctl "$@" --steps 200 ;;
     sim\ *) command raftctl "$@" --seeds 1 --nodes 1 --slice ;;

@@ -73,7 +73,7 @@ struct archiver_request {
     bool is_begun;
     dgraft_time_ns asked_at_ns;
     dgraft_time_ns next_at_ns;
-    uint8_t payload[FEED_LOG_REQUEST_BYTES];
+    uint8_t payload[FEED_REQUEST_BYTES];
     struct client_request request;
 };
 

@@ -24,9 +24,9 @@
 static struct client_request make_request(struct archiver_request *request, const struct feed_request *asked,
                                           int server)
 {
-    dgraft_feed_request_encode(asked, request->payload);
+    dgraft_feed_request_encode(FEED_LOG, asked, request->payload);
     return (struct client_request){
-        .kind = FEED_LOG, .payload = request->payload, .payload_bytes = FEED_LOG_REQUEST_BYTES, .server = server};
+        .kind = FEED_LOG, .payload = request->payload, .payload_bytes = FEED_REQUEST_BYTES, .server = server};
 }
 
 static void begin_request(struct archiver *archiver, struct archiver_request *request)

@@ -291,7 +291,7 @@ bool kv_items_put(struct kv_items *items, const struct kv_pair *pair)
     return true;
 }
 
-void kv_items_delete(struct kv_items *items, const uint8_t *key, uint32_t key_bytes)
+bool kv_items_delete(struct kv_items *items, const uint8_t *key, uint32_t key_bytes)
 {
     const kv_ref item = search(items, key, key_bytes).equal;
     if (item != 0) {
@@ -299,6 +299,7 @@ void kv_items_delete(struct kv_items *items, const uint8_t *key, uint32_t key_by
         kv_tree_remove(&items->tree, item);
         take_out(items, item);
     }
+    return item != 0;
 }
 
 uint64_t kv_items_delete_first(struct kv_items *items)

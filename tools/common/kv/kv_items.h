@@ -49,8 +49,8 @@ bool kv_items_next(const struct kv_items *items, struct kv_pair *pair);
  * is no memory. */
 bool kv_items_put(struct kv_items *items, const struct kv_pair *pair);
 
-/* Removes a key, if it exists. */
-void kv_items_delete(struct kv_items *items, const uint8_t *key, uint32_t key_bytes);
+/* Removes a key. Returns whether it existed. */
+bool kv_items_delete(struct kv_items *items, const uint8_t *key, uint32_t key_bytes);
 
 /* Frees the pair that was added first, to make room. There must be one. It still counts for the digest, because no
  * command has deleted it. Returns the approximate memory that it took. */

@@ -210,6 +210,7 @@ bool kv_load_take(void *context, void *begun)
         struct kv *kv = context;
         const struct kv old = *kv;
         loading->kv->size = kv->size;
+        loading->kv->feed = kv->feed;
         *kv = *loading->kv;
         kv_report_size(kv);
         kv->memory_max = old.memory_max;

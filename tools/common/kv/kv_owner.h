@@ -6,8 +6,7 @@
 #include <dgraft/fs.h>
 #include <dgraft/record.h>
 #include <dgraft/why.h>
-
-#define KV_PROGRAM "raftd" /* the name in the mark of its directories (dgraft/program.h) */
+#include <kv_protocol.h>
 
 /* Returns whether a node's directory, one of its files, or a backup belongs to another program, and says why in `why`
  * (may be NULL). Files that are damaged or cannot be read prove nothing: whatever opens them next reports that. Never

@@ -43,7 +43,8 @@
 
 /* The store, as kv_save.c and kv_load.c use it. */
 struct kv {
-    struct kv_size *size; /* NULL: it is not reported */
+    struct kv_size *size;          /* NULL: it is not reported */
+    struct dgraft_feed_ring *feed; /* NULL: changes are not published */
     struct kv_items *items;
     uint64_t hash;
     struct kv_mark marks[KV_MARKS]; /* two for each level, the newer one first; not part of a snapshot */

@@ -1,4 +1,5 @@
 /* The key-value store: applies commands and answers look-ups (kv_store.h). */
+#include "feed_ring.h"
 #include "kv_command.h"
 #include "kv_protocol.h"
 #include "kv_snapshot.h"
@@ -72,7 +73,7 @@ static void state_clear(void *context)
     struct kv *kv = context;
     kv_await_freed(kv); /* the store is about to grow again */
     kv_items_clear(kv->items);
-    *kv = (struct kv){.items = kv->items, .memory_max = kv->memory_max, .size = kv->size};
+    *kv = (struct kv){.items = kv->items, .memory_max = kv->memory_max, .size = kv->size, .feed = kv->feed};
 }
 
 static uint64_t digest(void *context, uint32_t version)
@@ -110,12 +111,18 @@ struct dgraft_state_machine kv_machine(struct kv *kv)
                                          .stream = &stream,
                                          .digest = digest,
                                          .version = KV_VERSION,
-                                         .state_bytes = state_bytes};
+                                         .state_bytes = state_bytes,
+                                         .feed = kv->feed};
 }
 
 void kv_limit(struct kv *kv, uint64_t bytes)
 {
     kv->memory_max = bytes;
+}
+
+void kv_publish_to(struct kv *kv, struct dgraft_feed_ring *feed)
+{
+    kv->feed = feed;
 }
 
 bool kv_whole(const struct kv *kv)
@@ -178,6 +185,21 @@ static bool condition_holds(const struct kv *kv, const struct dgraft_applied *en
     return holds;
 }
 
+static void publish(const struct kv *kv, const struct dgraft_applied *entry, const struct kv_command *command)
+{
+    const bool is_put = kv_kind_puts(entry->tag);
+    if (kv->feed != NULL) {
+        dgraft_feed_ring_add(kv->feed,
+                             &(struct dgraft_feed_event){.kind = is_put ? DGRAFT_FEED_PUT : DGRAFT_FEED_DELETE,
+                                                         .index = entry->position.index,
+                                                         .time_ns = entry->log_time_ns,
+                                                         .topic = command->key,
+                                                         .topic_size = command->key_bytes,
+                                                         .data = is_put ? command->value : command->key,
+                                                         .size = is_put ? command->value_bytes : 0});
+    }
+}
+
 static void apply_one(struct kv *kv, const struct dgraft_applied *entry)
 {
     struct kv_command command;
@@ -194,13 +216,18 @@ static void apply_one(struct kv *kv, const struct dgraft_applied *entry)
 
     /* A partial store skips the command, and remembers no outcome: the snapshot that is being read has both, or the
      * command is applied again after state_clear. */
+    if (kv->partial && kv->feed != NULL) {
+        dgraft_feed_ring_omit(kv->feed, entry->position.index);
+    }
     if (kv->partial || (kv_kind_has_condition(entry->tag) && !condition_holds(kv, entry, &command))) {
         return;
     }
+
     if (kv_kind_puts(entry->tag)) {
         put(kv, &command);
-    } else {
-        kv_items_delete(kv->items, command.key, command.key_bytes);
+        publish(kv, entry, &command);
+    } else if (kv_items_delete(kv->items, command.key, command.key_bytes)) {
+        publish(kv, entry, &command);
     }
 }
 

@@ -18,6 +18,10 @@ void kv_free(struct kv *kv);
  * Pairs that are kept for a snapshot being written may exceed the limit by a thirty-second; then commands wait. */
 void kv_limit(struct kv *kv, uint64_t bytes);
 
+/* Publishes each put that takes effect, and each delete that removes a key, to this ring; NULL, the default: to none.
+ * Call it before kv_machine. The ring is retained. */
+void kv_publish_to(struct kv *kv, struct dgraft_feed_ring *feed);
+
 /* Returns false after pairs were removed for a snapshot, until the store is replaced or cleared. Look-ups are invalid
  * then. */
 bool kv_whole(const struct kv *kv);

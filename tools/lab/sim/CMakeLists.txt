@@ -33,7 +33,7 @@ target_compile_definitions(simulator PRIVATE _GNU_SOURCE)
 # The checker reads what reached a disk with storage's own decoders of batches and slots.
 target_include_directories(simulator PUBLIC . acts archive campaign checks host kv life stored world PRIVATE ${DGRAFT_STORAGE_FOLDERS})
 # The acts "calls", "stored", "life" and "callers" host a replica in place of a node.
-dgraft_uses_private(simulator PRIVATE admin client/caller client/threads driver/private metrics state system
+dgraft_uses_private(simulator PRIVATE admin client/caller client/feed client/threads driver/private metrics state system
                     replica replica/base replica/bootstrap replica/callers replica/calls replica/operate)
 target_link_libraries(simulator PUBLIC dgraft::testing PkgConfig::DGRAFT_XXHASH PRIVATE dgraft_archiver dgraft_cli dgraft_kv)
 add_library(dgraft::sim ALIAS simulator)

@@ -6,7 +6,6 @@
 
 #include <cli_escape.h>
 #include <errno.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -81,22 +80,12 @@ static bool read_input(const char *title, const struct call_options *options, st
     return true;
 }
 
-/* Never returns 0, which the library takes for its default. */
-static unsigned timeout_ms_of(double seconds)
-{
-    const double ms = seconds * 1000 + 0.5;
-    if (ms >= UINT_MAX) {
-        return UINT_MAX;
-    }
-    return ms < 1 ? 1 : (unsigned)ms;
-}
-
 bool call_open(const char *title, const struct call_options *options, struct call *call)
 {
     const struct dgraft_caller_options wanted = {.servers = options->client.servers,
                                                  .key_file = options->client.key_file,
                                                  .program = options->program,
-                                                 .timeout_ms = timeout_ms_of(options->client.timeout_seconds)};
+                                                 .timeout_ms = client_timeout_ms(&options->client)};
     char why[DGRAFT_REPLICA_WHY_BYTES];
 
     *call = (struct call){.caller = NULL};
@@ -127,6 +116,7 @@ const char *call_cause_name(const struct dgraft_replica_result *result)
         return "unavailable";
     case DGRAFT_CALLER_NOT_YET:
         return "not_yet";
+    case DGRAFT_CALLER_GAP: /* only of a FOLLOW */
     case DGRAFT_CALLER_OTHER:
         break;
     }

@@ -7,6 +7,7 @@
 #include <cli_stub.h>
 #include <cli_value.h>
 #include <dgraft/sealing.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -142,6 +143,15 @@ static bool has_callers_key(const char *key_file)
     const bool has = dgraft_key_read(key_file, &key, why, sizeof(why)) == DGRAFT_OK && key.kind == DGRAFT_KEY_CALLERS;
     explicit_bzero(&key, sizeof(key));
     return has;
+}
+
+unsigned client_timeout_ms(const struct client_options *client)
+{
+    const double ms = client->timeout_seconds * 1000 + 0.5;
+    if (ms >= UINT_MAX) {
+        return UINT_MAX;
+    }
+    return ms < 1 ? 1 : (unsigned)ms;
 }
 
 struct client_engine *client_open(const char *program, const struct client_options *client, int *exit_code)

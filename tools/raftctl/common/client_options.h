@@ -32,6 +32,9 @@ const char *client_raftd_key(const char *key_file, char *text, size_t text_bytes
 /* For argp's children; its input is a struct client_options with the defaults. */
 extern const struct argp client_argp;
 
+/* Never returns 0, which the library takes for its default. */
+unsigned client_timeout_ms(const struct client_options *client);
+
 /* Opens a client; a callers' key is refused. On failure prints a sentence to stderr, sets the exit code and returns NULL. */
 struct client_engine *client_open(const char *program, const struct client_options *client, int *exit_code);
 

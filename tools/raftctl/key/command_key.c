@@ -201,9 +201,10 @@ int command_key(int argc, char **argv)
         (void)printf("%s: the key of monitors; it allows only status and metrics: `raftctl status --key %s`\n", escaped,
                      quoted);
     } else if (strcmp(arguments.words[0], "callers") == 0) {
-        (void)printf("%s: the key of callers; it allows only commands and queries: `raftctl submit --key %s`, or "
-                     "`key_file` in caller.h\n",
-                     escaped, quoted);
+        (void)printf(
+            "%s: the key of callers; it allows only commands, queries and events: `raftctl submit --key %s`, or "
+            "`key_file` in caller.h\n",
+            escaped, quoted);
     } else {
         (void)printf("%s: the key of clients; they ask with `raftctl COMMAND --key %s`\n", escaped, quoted);
     }

@@ -355,6 +355,7 @@ static void open_replica(struct sql_member *member, struct dgraft_replica_option
     const struct replica_private_options extras = {.past = past,
                                                    .reserve = {sql_machine_lend_room, machine},
                                                    .makes_room = true,
+                                                   .publishes_nothing = true,
                                                    .is_past_bookmark = machine->unconfirmed && machine->keeps_old_file,
                                                    .ahead_to = member->last_commit.entry,
                                                    .keep_ahead = keep_ahead,

@@ -8,6 +8,9 @@
  * holds one of the receiver's few places until it is complete. */
 void dgraft_fragments_withdraw(struct dgraft_fragments *fragments, const struct dgraft_address *address, uint64_t key);
 
+/* Returns the memory of the messages that are under way to an address. */
+size_t dgraft_fragments_bytes_to(struct dgraft_fragments *fragments, const struct dgraft_address *address);
+
 enum lane_pace {
     LANE_AT_FULL_SPEED = 0,
     LANE_AVOIDS_QUEUES, /* it slows down as soon as its round trips show a queue (fragment_path.h) */

@@ -171,8 +171,8 @@ uint64_t dgraft_driver_fingerprint(const struct dgraft_driver *driver)
     return driver->status.identity.cluster + 1;
 }
 
-void dgraft_driver_take_log_request(struct dgraft_driver *driver, const struct dgraft_request *request,
-                                    const char *program)
+void dgraft_driver_take_feed_request(struct dgraft_driver *driver, const struct dgraft_request *request,
+                                     const char *program)
 {
     (void)program;
     const struct dgraft_client_answer answer = {.result = DGRAFT_CLIENT_NOT_LEADER};
