@@ -10,6 +10,9 @@ dgraft_fuzzer(limits INPUT_BYTES_MAX 512 COVERS "the cgroup and /proc files that
 dgraft_fuzzer(answer INPUT_BYTES_MAX 512 COVERS "answers and other datagrams that a client of raftd or a caller receives"
               SOURCES targets/fuzz_answer.c RIG support/numeric_hosts.c LINKS kv_client PkgConfig::XXHASH
               INCLUDES "${PROJECT_SOURCE_DIR}/node/client/caller" "${PROJECT_SOURCE_DIR}/node/client/feed")
+dgraft_fuzzer(events INPUT_BYTES_MAX 1024 COVERS "requests for events, and the pages and refusals that a watch receives"
+              SOURCES targets/fuzz_events.c LINKS kv_client
+              INCLUDES "${PROJECT_SOURCE_DIR}/node/client/feed" "${PROJECT_SOURCE_DIR}/node/client/threads")
 dgraft_fuzzer(status_poll INPUT_BYTES_MAX 1024 COVERS "the servers' JSON from which a client of kv.h learns the members"
               SOURCES targets/fuzz_status_poll.c LINKS kv_client PkgConfig::JANSSON)
 dgraft_fuzzer(export INPUT_BYTES_MAX 256 COVERS "the exports that raftctl load --json imports"

@@ -151,6 +151,11 @@ void dgraft_driver_status(const struct dgraft_driver *driver, struct dgraft_driv
     *status = driver->status;
 }
 
+dgraft_index dgraft_driver_applied(const struct dgraft_driver *driver)
+{
+    return driver->status.core.applied;
+}
+
 bool dgraft_driver_is_wrong(const struct dgraft_driver *driver)
 {
     return driver->status.wrong_from != 0;
