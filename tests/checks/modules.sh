@@ -16,7 +16,7 @@ export LC_ALL=C
 build=$1
 FOLDERS=(system metrics protocol state flight directory driver/{private,base,jobs,log,peers,send,requests,forward,apply}
     driver/{feed,compact,reconcile,quarantine,snapshot,scrub,health} driver restore admin client/host client/base client
-    client/{threads,kv,caller} runtime replica/{base,callers,calls,bootstrap,operate} replica replica/{check,abi}
+    client/{threads,feed,kv,caller} runtime replica/{base,callers,calls,bootstrap,operate} replica replica/{check,abi}
     testing/sim testing) # from the bottom up
 FOLDERS=("${FOLDERS[@]/#/node/}")
 PRIVATE=tests/checks/private_headers.txt
@@ -58,7 +58,7 @@ private_includes() {
     {
         grep -roE --include '*.[ch]' "$pattern" node tools
         [ "${2:-}" != --file ] || grep -HoE --label "$3/${4##*/}" "$pattern" <"$4"
-    } | sed -E '/["<](dgraft|sys|linux)\//d; s|^((.*)/[^/]*):.*["</]|\2 \1 |' |
+    } | sed -E '/["<](dgraft|sys|linux|netinet)\//d; s|^((.*)/[^/]*):.*["</]|\2 \1 |' |
         awk 'FNR == NR { owner[$1] = $2; next } $3 in owner { print $1, owner[$3], $3, $2 }' \
             <(find core wire storage node -name '*.h' -not -path '*/include/*' -not -path 'wire/posix/*' -printf '%f %h\n') -
 }

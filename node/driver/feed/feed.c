@@ -1,5 +1,5 @@
-/* Takes the requests, and decides when each waiter is answered (feed.h). */
-#include "feed.h"
+/* Takes the requests, and decides when each waiter is answered (feed_state.h). */
+#include "feed_state.h"
 
 #include "reply.h"
 

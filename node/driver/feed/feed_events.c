@@ -1,5 +1,5 @@
 /* Writes the answers to EVENTS (feed_protocol.h). */
-#include "feed.h"
+#include "feed_state.h"
 
 /* A page may end empty after so many events, so that one waiter does not take more than a slice of time. */
 #define SCANNED_MAX 16384u

@@ -1,5 +1,5 @@
 /* Writes the answers to LOG (feed_protocol.h). */
-#include "feed.h"
+#include "feed_state.h"
 
 #include <stdio.h>
 

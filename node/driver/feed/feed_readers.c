@@ -1,6 +1,6 @@
-/* Watches the pages of events that are under way in fragments (feed.h). Most of such a page is sent when its reader
+/* Watches the pages of events that are under way in fragments (feed_state.h). Most of such a page is sent when its reader
  * acknowledges earlier fragments, or fails to, so that time is charged as well. */
-#include "feed.h"
+#include "feed_state.h"
 
 /* Two full pages keep a path busy. An address may have thousands of waiters, and must not take the room of others. */
 #define READER_BYTES_MAX (2 * FEED_EVENTS_PAGE_BYTES)

@@ -1,5 +1,5 @@
-/* Keeps the waiters by name, and in their lists (feed.h). */
-#include "feed.h"
+/* Keeps the waiters by name, and in their lists (feed_state.h). */
+#include "feed_state.h"
 
 #include <stdlib.h>
 

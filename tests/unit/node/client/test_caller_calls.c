@@ -101,7 +101,7 @@ Test(caller_calls, a_larger_result_has_zeros_in_the_unknown_fields)
 
 Test(caller_calls, an_unknown_kind_is_refused)
 {
-    for (int kind = 0; kind <= 4; kind += 4) {
+    for (int kind = 0; kind <= 5; kind += 5) {
         cr_assert_eq(call_with(CALLER_RESULT_BYTES, kind), DGRAFT_REPLICA_NOT_DONE);
         cr_assert(room.result.cause == DGRAFT_CALLER_OTHER && room.result.reply == NULL && room.result.session == 0);
         cr_assert_not_null(strstr(room.result.why, "kind"));

@@ -31,7 +31,7 @@ Test(request_kinds, let_callers_make_only_calls)
     for (uint32_t kind = 0; kind < 100; kind++) {
         const uint32_t own = REPLICA_WHO + kind;
         const bool calls = own == CALLER_OPEN || own == CALLER_OPEN_EXTRA || own == CALLER_CLOSE ||
-                           own == CALLER_SUBMIT || own == CALLER_QUERY;
+                           own == CALLER_SUBMIT || own == CALLER_QUERY || own == FEED_EVENTS;
         cr_assert_eq(request_traits_of(own).key == REQUEST_KEY_CALLER, calls, "kind %#x", own);
         cr_assert_neq(request_traits_of(kind).key, REQUEST_KEY_CALLER);
     }

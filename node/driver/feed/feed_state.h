@@ -16,8 +16,8 @@
  *
  * Invariants: each waiter is in one list, and in the table of names. No resting waiter has anything to read up to
  * `served` or `matched`. */
-#ifndef DGRAFT_NODE_FEED_H
-#define DGRAFT_NODE_FEED_H
+#ifndef DGRAFT_NODE_FEED_STATE_H
+#define DGRAFT_NODE_FEED_STATE_H
 
 #include "applier.h"
 #include "feed_ring.h"
