@@ -21,6 +21,7 @@ enum watch_field { WATCH_CREATED = 3, WATCH_EVENT = 11 };
 struct etcd {
     FILE *in;
     FILE *out;
+    char received[65536];
     uint32_t stream;
     bool watches;
     uint32_t unrenewed_bytes;
@@ -62,7 +63,7 @@ struct etcd *etcd_connect(const char *server)
     }
 
     (void)setsockopt(descriptor, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
-    (void)setvbuf(etcd->in, malloc(4 * FRAME_BYTES_MAX), _IOFBF, 4 * FRAME_BYTES_MAX);
+    (void)setvbuf(etcd->in, etcd->received, _IOFBF, sizeof etcd->received);
     (void)fputs("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", etcd->out);
     add_frame(etcd, SETTINGS, 0, 0, "\0\4\0\x80\0\0", 6); /* a window of 8 MiB for each stream */
     widen_window(etcd, 0, 8 * RENEW_BYTES);
