@@ -17,19 +17,17 @@ static const char *accept_command(void *state, const void *command, size_t size,
 static size_t apply(void *state, const void *command, size_t size, void *result)
 {
     (void)command, (void)size;
-    return (size_t)sprintf(result, "%lu", ++*(unsigned long *)state);
+    const size_t length = (size_t)sprintf(result, "%lu", ++*(unsigned long *)state);
+    dgraft_replica_publish("ticket", result, length);
+    return length;
 }
 
-/* Answers with the last ticket. If the query names that number, the answer waits until the next is taken. */
-static void query(void *state, const void *known, size_t size)
+/* Answers with the last ticket. */
+static void query(void *state, const void *question, size_t size)
 {
-    char version[32];
-    const size_t length = (size_t)sprintf(version, "%lu", *(unsigned long *)state);
-    if (size == length && memcmp(known, version, length) == 0) {
-        dgraft_replica_postpone();
-    } else {
-        dgraft_replica_reply(version, length);
-    }
+    char last[32];
+    (void)question, (void)size;
+    dgraft_replica_reply(last, (size_t)sprintf(last, "%lu", *(unsigned long *)state));
 }
 
 static bool save(void *state, struct dgraft_replica_writer *writer)

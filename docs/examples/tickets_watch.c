@@ -1,131 +1,84 @@
-/* Watches tickets.c from an event loop: prints the last ticket whenever it changes, until the input ends.
+/* Follows tickets.c, and adds a line to OUTPUT for each ticket: exactly once, whenever it or a member is killed.
  *
- *     ./tickets_watch 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 [KEY_FILE] */
+ *     ./tickets_watch OUTPUT PROGRESS 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 [KEY_FILE]
+ *
+ * The file PROGRESS has the cursor, and the length that OUTPUT had there. A start truncates OUTPUT to that length. With
+ * a database, write the cursor in the output's transaction instead. */
 #include <dgraft/caller.h>
 
-#include <poll.h>
-#include <pthread.h>
+#include <err.h>
+#include <fcntl.h>
 #include <stdio.h>
-#include <string.h>
-#include <sys/eventfd.h>
+#include <stdlib.h>
 #include <unistd.h>
 
-#ifndef WATCHES
-#define WATCHES 1 /* one is enough for a process, but a caller can have up to 4,096 */
-#endif
-#define BUSY_MS 100 /* until a call that did not start is tried again */
-
-struct watch {
-    struct watch *next; /* in `ended` or in `idle` */
-    bool has_changed;
-    char known[32];
-    char fault[DGRAFT_REPLICA_WHY_BYTES]; /* empty: none */
+struct progress {
+    struct dgraft_feed_cursor cursor;
+    int64_t output_bytes;
 };
 
-static struct watch watches[WATCHES];
-static struct watch *idle; /* those without a call; only the loop uses it */
-
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct watch *ended; /* needs the lock */
-static int wakeup;          /* an eventfd: unlike a pipe, it does not fill up */
-
-static void push(struct watch **list, struct watch *watch)
+static bool print_ticket(void *output, const struct dgraft_feed_event *event)
 {
-    watch->next = *list;
-    *list = watch;
+    fprintf(output, "ticket %.*s\n", (int)event->size, (const char *)event->data);
+    return true;
 }
 
-/* Runs on the caller's thread. It must never wait for the loop, which may itself be waiting in dgraft_caller_close. */
-static void post_result(void *argument, enum dgraft_replica_end end, const struct dgraft_replica_result *result)
+/* The output is synced first, so that the stored cursor is never ahead of it. */
+static void store_progress(FILE *output, int file, struct dgraft_feed_cursor cursor)
 {
-    struct watch *watch = argument;
-    watch->has_changed = end == DGRAFT_REPLICA_DONE;
-    if (watch->has_changed) {
-        snprintf(watch->known, sizeof watch->known, "%s", result->reply != NULL ? (const char *)result->reply : "");
-    } else if (result->cause != DGRAFT_CALLER_NOT_YET && result->cause != DGRAFT_CALLER_UNAVAILABLE) {
-        snprintf(watch->fault, sizeof watch->fault, "%s", result->why);
+    if (fflush(output) != 0 || ferror(output) || fsync(fileno(output)) != 0) {
+        err(1, "cannot write the output");
     }
 
-    pthread_mutex_lock(&lock);
-    push(&ended, watch);
-    pthread_mutex_unlock(&lock);
-    eventfd_write(wakeup, 1);
+    const struct progress progress = {cursor, lseek(fileno(output), 0, SEEK_END)};
+    if (pwrite(file, &progress, sizeof progress, 0) != sizeof progress || fsync(file) != 0) {
+        err(1, "cannot store the cursor");
+    }
 }
 
-/* Sends the queries of the idle watches. After BUSY, the rest stay idle. Returns why it has failed, or NULL. */
-static const char *send_queries(struct dgraft_caller *caller)
+static void follow_tickets(struct dgraft_caller *caller, struct dgraft_feed_cursor cursor, FILE *output, int file)
 {
-    while (idle != NULL) {
-        struct watch *next = idle->next; /* `done` may change that field at once */
-        const struct dgraft_replica_call call = {.done = post_result, .argument = idle, .timeout_ms = 60000};
-        enum dgraft_replica_start start =
-            dgraft_caller_call_async(caller, DGRAFT_CALLER_QUERY, idle->known, strlen(idle->known), &call);
-        if (start != DGRAFT_REPLICA_STARTED) {
-            return start == DGRAFT_REPLICA_BUSY ? NULL : dgraft_replica_start_text(start);
+    for (;;) {
+        struct dgraft_replica_result result;
+        enum dgraft_replica_end end;
+        if (cursor.cluster != 0) {
+            end = dgraft_caller_follow(caller, "ticket", &cursor, print_ticket, output, &result);
+        } else if ((end = dgraft_caller_query_at(caller, "", 0, &result, &cursor)) == DGRAFT_REPLICA_DONE) {
+            fprintf(output, "count %s\n", (const char *)result.reply);
+            free(result.reply);
         }
-        idle = next;
-    }
-    return NULL;
-}
 
-/* Prints the news, and makes those watches idle. Returns why one has failed, or NULL. */
-static const char *take_results(void)
-{
-    eventfd_t count;
-    eventfd_read(wakeup, &count); /* first, so that a later result wakes the loop again */
-    pthread_mutex_lock(&lock);
-    struct watch *watch = ended;
-    ended = NULL;
-    pthread_mutex_unlock(&lock);
-
-    for (struct watch *next; watch != NULL && watch->fault[0] == '\0'; watch = next) {
-        if (watch->has_changed) {
-            puts(watch->known);
-        }
-        next = watch->next;
-        push(&idle, watch);
-    }
-    fflush(stdout);
-    return watch != NULL ? watch->fault : NULL;
-}
-
-/* Returns why it has failed, or NULL at the end of the input. */
-static const char *run_loop(struct dgraft_caller *caller)
-{
-    for (int i = 0; i < WATCHES; i++) {
-        push(&idle, &watches[i]);
-    }
-
-    const char *fault;
-    while ((fault = take_results()) == NULL && (fault = send_queries(caller)) == NULL) {
-        struct pollfd ready[2] = {{.fd = wakeup, .events = POLLIN}, {.fd = STDIN_FILENO, .events = POLLIN}};
-        char line[256];
-        poll(ready, 2, idle != NULL ? BUSY_MS : -1);
-        if (ready[1].revents != 0 && read(STDIN_FILENO, line, sizeof line) <= 0) {
-            break;
+        if (end == DGRAFT_REPLICA_DONE) {
+            store_progress(output, file, cursor);
+        } else if (result.cause == DGRAFT_CALLER_GAP) {
+            cursor = (struct dgraft_feed_cursor){0, 0};
+        } else if (result.cause != DGRAFT_CALLER_NOT_YET && result.cause != DGRAFT_CALLER_UNAVAILABLE) {
+            errx(1, "%s", result.why);
         }
     }
-    return fault;
 }
 
 int main(int argc, char **argv)
 {
-    char why[DGRAFT_REPLICA_WHY_BYTES] = "usage: tickets_watch SERVERS [KEY_FILE]";
-    struct dgraft_caller *caller = NULL;
-    wakeup = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (wakeup < 0) {
-        perror("eventfd");
-        return 1;
-    }
-    if (argc > 1) {
-        const struct dgraft_caller_options options = {.servers = argv[1], .key_file = argv[2], .program = "tickets"};
-        caller = dgraft_caller_open(&options, why, sizeof why);
+    if (argc < 4) {
+        errx(1, "usage: tickets_watch OUTPUT PROGRESS SERVERS [KEY_FILE]");
     }
 
-    const char *fault = caller != NULL ? run_loop(caller) : why;
-    dgraft_caller_close(caller); /* ends the queries, and waits for their `done` */
-    if (fault != NULL) {
-        fprintf(stderr, "%s\n", fault);
+    struct progress progress = {{0, 0}, 0};
+    const int file = open(argv[2], O_RDWR | O_CREAT, 0666);
+    if (file < 0 || read(file, &progress, sizeof progress) < 0) {
+        err(1, "%s", argv[2]);
     }
-    return fault != NULL;
+    FILE *output = fopen(argv[1], "a");
+    if (output == NULL || ftruncate(fileno(output), progress.output_bytes) != 0) {
+        err(1, "%s", argv[1]);
+    }
+
+    char why[DGRAFT_REPLICA_WHY_BYTES];
+    const struct dgraft_caller_options options = {.servers = argv[3], .key_file = argv[4], .program = "tickets"};
+    struct dgraft_caller *caller = dgraft_caller_open(&options, why, sizeof why);
+    if (caller == NULL) {
+        errx(1, "%s", why);
+    }
+    follow_tickets(caller, progress.cursor, output, file);
 }

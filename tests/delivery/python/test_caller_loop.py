@@ -1,15 +1,14 @@
 """A Caller in an event loop, at its limits and at exit, and the whole package when threads are short."""
 
 import asyncio
-import re
 import time
 from unittest import mock
 
 import dgraft
 from dgraft import _caller_h, _replica_h
-from harness import PATIENCE, TOP
+from harness import PATIENCE
 from support import Notes, alone
-from test_caller import SERVER, Service, ServiceCase
+from test_caller import SERVER, ServiceCase
 
 FOR_EVER = 9999
 
@@ -119,26 +118,6 @@ class Loop(ServiceCase):
                 assert (marks[0]() is not None) == (sys.version_info < (3, 12))
             assert marks[1]() is None
         '''), 0)
-
-    def test_the_watch_of_the_guide_sees_a_lower_version(self):
-        class Versioned(Service):
-            def query(self, known):
-                if known == self.notes[-1]:
-                    raise dgraft.NotYet
-                return self.notes[-1]
-
-        async def run():
-            caller.submit(b'7')
-            versions = names['watch'](caller)
-            self.assertEqual(await anext(versions), b'7')
-            changed = asyncio.ensure_future(anext(versions))
-            await caller.submit_async(b'3')
-            self.assertEqual(await changed, b'3')
-
-        self.serve(Versioned())
-        caller, names = self.caller(), {'dgraft': dgraft}
-        exec(re.search(r'^```python\n(.*?)^```', (TOP / 'docs/callers.md').read_text(), re.M | re.S)[1], names)
-        asyncio.run(run())
 
 
 class Shortage(ServiceCase):

@@ -38,15 +38,12 @@ foreach(name job_queue job_queue_worker tickets tickets_watch)
     add_executable(example_${name} ${PROJECT_SOURCE_DIR}/docs/examples/${name}.c)
     target_link_libraries(example_${name} PRIVATE dgraft::node)
 endforeach()
-add_executable(many_tickets_watches ${PROJECT_SOURCE_DIR}/docs/examples/tickets_watch.c busy_caller.c)
-target_compile_definitions(many_tickets_watches PRIVATE WATCHES=200)
-target_link_libraries(many_tickets_watches PRIVATE dgraft::node -Wl,--wrap=dgraft_caller_call_async_sized)
 dgraft_add_test(callers/job_queue TIER quick LABELS cluster
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/job_queue.py $<TARGET_FILE:example_job_queue>
             $<TARGET_FILE:example_job_queue_worker> $<TARGET_FILE:raftctl>)
 dgraft_add_test(callers/tickets_watch TIER quick LABELS cluster
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/tickets_watch.py $<TARGET_FILE:example_tickets>
-            $<TARGET_FILE:example_tickets_watch> $<TARGET_FILE:many_tickets_watches> $<TARGET_FILE:raftctl>)
+            $<TARGET_FILE:example_tickets_watch> $<TARGET_FILE:raftctl>)
 
 # For docs/performance.md: figures.py runs it.
 dgraft_test_helper(caller_speed EXCLUDE_FROM_ALL LINKS harness dgraft::node)
