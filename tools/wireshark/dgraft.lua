@@ -46,9 +46,11 @@ local CONDITIONS = {[20] = "PUT_IF_ABSENT", [21] = "PUT_IF_VALUE", [22] = "DELET
 local OUTCOMES = {"held", "failed"}
 -- Callers' requests (node/protocol/request_kinds.h), and what the index of their refusals means.
 local CALLER_OPEN, CALLER_CLOSE, CALLER_SUBMIT, CALLER_QUERY = 0x6467000a, 0x6467000b, 0x6467000c, 0x6467000d
+local LOG, EVENTS = 0x6467000f, 0x64670010
 local CALLS = {[CALLER_OPEN] = "CALLER_OPEN", [CALLER_CLOSE] = "CALLER_CLOSE", [CALLER_SUBMIT] = "CALLER_SUBMIT",
-               [CALLER_QUERY] = "CALLER_QUERY", [0x6467000e] = "CALLER_OPEN_EXTRA", [0x6467000f] = "LOG"}
-local REFUSALS = {[0] = "declined", "rejected", "outdated", "postponed", "gap"}
+               [CALLER_QUERY] = "CALLER_QUERY", [0x6467000e] = "CALLER_OPEN_EXTRA", [LOG] = "LOG",
+               [EVENTS] = "EVENTS"}
+local REFUSALS = {[0] = "declined", "rejected", "outdated", "postponed", "gap", "queued", "no feed"}
 local KINDS = {[1] = "command", [2] = "no-op", [3] = "membership", [4] = "session"}
 local WORDS = { -- what numbers of some fields mean
     reason = {"term", "log", "voted", "leader alive", "mismatch", "recovering", "full"},
@@ -60,7 +62,7 @@ local WORDS = { -- what numbers of some fields mean
 local HEADER_BYTES, RECORD_BYTES, FRAGMENT_BYTES = 64, 40, 48
 local CLIENT_REQUEST, CLIENT_ANSWER = 32, 33
 local RESULT_OK, RESULT_REFUSED = 1, 5
-local CALL_HEAD_BYTES = 8
+local CALL_HEAD_BYTES, FEED_REQUEST_BYTES, FEED_ANSWER_BYTES = 8, 32, 24
 
 local dgraft = Proto("dgraft", "dgraft")
 local fields, body_fields = dgraft.fields, {}
@@ -108,6 +110,13 @@ local f_call_result_lost = field(ProtoField.bool, "call.result_lost", "result lo
 local f_call_reply_lost = field(ProtoField.bool, "call.reply_lost", "reply lost", 32, nil, 2)
 local f_call_result = field(ProtoField.bytes, "call.result", "result")
 local f_call_reply = field(ProtoField.bytes, "call.reply", "reply")
+local f_call_fingerprint = field(ProtoField.uint64, "call.fingerprint", "fingerprint", base.HEX)
+local f_call_after = field(ProtoField.uint64, "call.after", "after")
+local f_call_due = field(ProtoField.uint64, "call.due", "due")
+local f_call_prefix = field(ProtoField.bytes, "call.prefix", "prefix")
+local f_call_through = field(ProtoField.uint64, "call.through", "through")
+local f_call_newest = field(ProtoField.uint64, "call.newest", "newest")
+local f_call_page = field(ProtoField.bytes, "call.page", "page")
 local f_call_refusal = field(ProtoField.string, "call.refusal", "refusal")
 local f_call_why = field(ProtoField.string, "call.why", "why")
 local f_record = field(ProtoField.none, "record", "Record")
@@ -261,11 +270,42 @@ local function add_call_result(buffer, at, values, tree)
     add_bytes(tree, f_call_reply, buffer, at + CALL_HEAD_BYTES + result_bytes, rest - result_bytes)
 end
 
+-- These two are for LOG and EVENTS (node/protocol/feed_protocol.h).
+local function add_feed_request(buffer, at, values, tree)
+    if values.payload_bytes < FEED_REQUEST_BYTES then
+        complain(tree, "the request is shorter than its head")
+        return
+    end
+    tree:add_le(f_call_fingerprint, buffer(at, 8))
+    tree:add_le(f_call_after, buffer(at + 8, 8))
+    if values.kind == EVENTS then
+        tree:add_le(f_call_due, buffer(at + 16, 8))
+        tree:add_le(f_call_program, buffer(at + 24, 4))
+        add_bytes(tree, f_call_prefix, buffer, at + FEED_REQUEST_BYTES, values.payload_bytes - FEED_REQUEST_BYTES)
+    end
+end
+
+local function add_feed_answer(buffer, at, values, tree)
+    if values.payload_bytes < FEED_ANSWER_BYTES then
+        complain(tree, "the answer is shorter than its head")
+        return
+    end
+    tree:add_le(f_call_fingerprint, buffer(at, 8))
+    tree:add_le(f_call_through, buffer(at + 8, 8))
+    tree:add_le(f_call_newest, buffer(at + 16, 8))
+    add_bytes(tree, f_call_page, buffer, at + FEED_ANSWER_BYTES, values.payload_bytes - FEED_ANSWER_BYTES)
+end
+
 -- Adds a caller's request or its answer, whose payload begins at `at`. Returns a few words for the list of packets.
 local function add_call(buffer, at, values, frame)
     local call = frame:add(f_call, buffer(at - (values.result and 12 or 4), 4), values.kind)
-    if not values.result then
+    local is_feed = values.kind == LOG or values.kind == EVENTS
+    if not values.result and is_feed then
+        add_feed_request(buffer, at, values, call)
+    elseif not values.result then
         add_call_request(buffer, at, values, call)
+    elseif values.result == RESULT_OK and is_feed then
+        add_feed_answer(buffer, at, values, call)
     elseif values.result == RESULT_OK and values.kind == CALLER_SUBMIT then
         add_call_result(buffer, at, values, call)
     elseif values.result == RESULT_OK then

@@ -8,7 +8,7 @@ here=$(cd "$(dirname "$0")/../../.." && pwd) || exit 1
 source "$here/tests/support/harness.sh"
 make_work
 cd "$work" || exit 1
-OPEN=0x6467000a CLOSE=0x6467000b SUBMIT=0x6467000c QUERY=0x6467000d
+OPEN=0x6467000a CLOSE=0x6467000b SUBMIT=0x6467000c QUERY=0x6467000d LOG=0x6467000f EVENTS=0x64670010
 OK=1 REFUSED=5
 
 # number BYTES VALUE: little-endian, in hexadecimal.
@@ -55,6 +55,14 @@ shows "$(answer $QUERY $OK 0 3432)" '@.reply == 34:32'
 shows "$(answer $OPEN $REFUSED 0 6e6f)" '@.refusal == "declined" && @.why == "no"'
 shows "$(answer $SUBMIT $REFUSED 1 6e6f)" '@.refusal == "rejected" && @.why == "no"'
 shows "$(answer $SUBMIT $REFUSED 2 03000000)" '@.refusal == "outdated" && @.version == 3'
+cursor=$(number 8 5)$(number 8 42)
+shows "$(request $LOG "$cursor$(number 8 1)$(number 8 0)")" '@.fingerprint == 5 && @.after == 42 && !@.program'
+shows "$(request $EVENTS "$cursor$(number 8 50)$(number 8 7)612f")" '@.due == 50 && @.program == 7 && @.prefix == 61:2f'
+shows "$(request $EVENTS "$cursor")" dgraft.malformed
+shows "$(answer $EVENTS $OK 0 "$cursor$(number 8 43)0102")" '@.through == 42 && @.newest == 43 && @.page == 01:02'
+shows "$(answer $EVENTS $OK 0 "$cursor")" dgraft.malformed
+shows "$(answer $EVENTS $REFUSED 5 '')" '@.refusal == "queued"'
+shows "$(answer $EVENTS $REFUSED 6 6e6f)" '@.refusal == "no feed" && @.why == "no"'
 
 # Wireshark 4.4 loads no scripts for root: tshark runs as nobody, or in a namespace without root.
 chmod a+rx . && cp "$here/tools/wireshark/dgraft.lua" . && chmod a+r dgraft.lua || exit 1
