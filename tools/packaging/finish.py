@@ -23,7 +23,7 @@ ROOT = HERE.parents[1]
 NOW = int(os.environ.get("SOURCE_DATE_EPOCH", time.time()))
 LIBRARY = "Compile and link with `pkg-config --cflags --libs libdgraft`, or `libdgraft-shared`."
 # The headers that get manual pages.
-HEADERS = {"replica.h": LIBRARY, "caller.h": LIBRARY, "kv.h": LIBRARY,
+HEADERS = {"replica.h": LIBRARY, "caller.h": LIBRARY, "kv.h": LIBRARY, "feed.h": LIBRARY,
            "test_cluster.h": "Compile and link with `pkg-config --cflags --libs libdgraft_test`.",
            "sqlite.h": "Link with `-ldgraft_sqlite -lsqlite3`."}
 
