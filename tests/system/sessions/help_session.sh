@@ -35,7 +35,7 @@ serve_briefly() {
     rm -f n0.out
     launch 0 "$work/bin/$1" "${@:2}"
     ready 0 .
-    stop 0
+    stop "${stop_signal:-TERM}" 0
 }
 
 # Cuts the commands short that would run for long; the later option wins. The options of bench are only parsed,
@@ -43,7 +43,8 @@ serve_briefly() {
 raftctl() {
     case "$1 ${2:-}" in
     *' --help') command raftctl "$@" ;;
-    serve\ * | archive\ * | watch\ *) serve_briefly raftctl "$@" ;;
+    serve\ * | archive\ *) serve_briefly raftctl "$@" ;;
+    watch\ *) stop_signal=KILL serve_briefly raftctl "$@" ;; # it does not catch SIGTERM
     member\ add) { [ "$3" = --help ] || { pids[${3%%=*}]=$! && ready "${3%%=*}"; }; } && operate "$@" ;;
     sim\ --seed) command raftctl "$@" --steps 200 ;;
     sim\ *) command raftctl "$@" --seeds 1 --nodes 1 --slice ;;
