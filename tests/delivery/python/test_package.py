@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 
 import dgraft
-from dgraft import _caller_h, _kv_h, _replica_h
+from dgraft import _caller_h, _feed_h, _kv_h, _replica_h
 from harness import TOP
 from support import Case
 
@@ -31,7 +31,7 @@ class Package(Case):
     def test_structs_and_constants_are_those_of_the_headers(self) -> None:
         """A struct may grow in the header. The package tells the library how much of each it knows."""
         facts = {}
-        for module in _replica_h, _kv_h, _caller_h:
+        for module in _replica_h, _kv_h, _caller_h, _feed_h:
             for name, value in vars(module).items():
                 if name.isupper() and isinstance(value, int):
                     facts[module.PREFIX.upper() + name] = value

@@ -24,6 +24,7 @@ have it on disk; from then on it is never lost and never done twice. An exceptio
     State     the methods that your class needs
     Replica   a member: commands, reads, status and administration; blocking, with futures, or for asyncio
     Caller    commands and queries from a process that is not a member; see Accepting and Queryable
+    publish   events from `apply`, which a Caller follows
     check     finds bugs that would make members diverge, for your unit tests
     Client    a client for raftd, the key-value server that comes with dgraft
 
@@ -37,18 +38,21 @@ for sys.getswitchinterval(), 5 ms: move such work to another process.
 from ._caller import Caller, Result
 from ._check import Command, Finding, Report, check
 from ._disk import Clearable, Durable, Freezable, Streaming, View
-from ._errors import Cause, Error, GivenUp, NotDone, NotStored, NotYet, OpenError, Refused, ResultLost, SaveLater
-from ._errors import StateLost, Unknown
+from ._errors import Cause, Error, Gap, GivenUp, NotDone, NotStored, NotYet, OpenError, Refused, ResultLost
+from ._errors import SaveLater, StateLost, Unknown
+from ._events import Change, Cursor, Event, Page
+from ._feed import AsyncFeed, Feed
 from ._kv import Client
-from ._machine import Context, State, context, note_size, save_version
+from ._machine import Context, State, context, note_size, publish, save_version
 from ._outside import Accepting, Queryable
 from ._replica import Replica
 from ._status import Member, Status
 
-__all__ = ['Accepting', 'Caller', 'Cause', 'Clearable', 'Client', 'Command', 'Context', 'Durable', 'Error', 'Finding',
-           'Freezable', 'GivenUp', 'Member', 'NotDone', 'NotStored', 'NotYet', 'OpenError', 'Queryable', 'Refused',
-           'Replica', 'Report', 'Result', 'ResultLost', 'SaveLater', 'State', 'StateLost', 'Status', 'Streaming',
-           'Unknown', 'View', 'check', 'context', 'note_size', 'save_version']
+__all__ = ['Accepting', 'AsyncFeed', 'Caller', 'Cause', 'Change', 'Clearable', 'Client', 'Command', 'Context', 'Cursor',
+           'Durable', 'Error', 'Event', 'Feed', 'Finding', 'Freezable', 'Gap', 'GivenUp', 'Member', 'NotDone',
+           'NotStored', 'NotYet', 'OpenError', 'Page', 'Queryable', 'Refused', 'Replica', 'Report', 'Result',
+           'ResultLost', 'SaveLater', 'State', 'StateLost', 'Status', 'Streaming', 'Unknown', 'View', 'check',
+           'context', 'note_size', 'publish', 'save_version']
 
 for _name in __all__:  # for tracebacks and help()
     globals()[_name].__module__ = __name__

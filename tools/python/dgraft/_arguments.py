@@ -5,6 +5,7 @@ import math
 import operator
 import os
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 UNSIGNED_MAX = 2**32 - 1
@@ -30,6 +31,14 @@ def required_string(name: str, value: object) -> bytes:
 
 def string(name: str, value: object) -> bytes | None:
     return None if value is None else required_string(name, value)
+
+
+def absolute(path: bytes | None) -> bytes | None:
+    """A key file is opened again later, perhaps in another directory. Unlike abspath, this keeps "link/.." intact."""
+    if path:
+        with suppress(OSError):  # the working directory is gone
+            return os.path.join(os.getcwdb(), path)
+    return path
 
 
 def unsigned(name: str, value: int, most: int = UNSIGNED_MAX) -> int:

@@ -2,21 +2,26 @@
 
 import ctypes
 import os
+import time
 from collections.abc import Iterable
-from contextlib import suppress
 from typing import NamedTuple
 
 from . import _caller_h as c
-from ._arguments import Address, Bytes, address_list, as_bytes, milliseconds, string
+from . import _feed_h
+from ._arguments import Address, Bytes, absolute, address_list, as_bytes, milliseconds, string
 from ._caller_calls import CallerCall, close_handle
 from ._calls import Lanes
-from ._connection import Connection, Reopening
-from ._errors import Cause, Error, GivenUp, NotDone, NotYet, Refused, ResultLost, Unknown
-from ._library import open_error
+from ._connection import Connection, PooledConnection, Reopening, Request
+from ._errors import Cause, Error, Gap, GivenUp, NotDone, NotYet, Refused, ResultLost, Unknown
+from ._events import Cursor, Event, Place, checked_prefix, cursor_of, topic_bytes
+from ._feed import AsyncFeed, Feed, Follower, event_of, run_blocking
+from ._library import bytes_at, open_error
 from ._machine import hash_of_result
 from ._replica_h import DONE, NOT_DONE, RESULT_BYTES_MAX, UNKNOWN, WHY_BYTES
 from ._replica_h import Result as Outcome
 from ._threads import check_may_wait
+
+WORKERS_MAX = 64  # for query_at_async: the library has no such call
 
 
 class Result(bytes):
@@ -55,6 +60,8 @@ def _not_done(cause: int, why: str) -> NotDone:
         return Refused(why)
     if cause == c.NOT_YET:
         return NotYet(why)
+    if cause == c.GAP:
+        return Gap(why)
     error = NotDone(why)
     if cause == c.UNAVAILABLE:
         error.cause = Cause.UNAVAILABLE
@@ -74,12 +81,20 @@ def _result(outcome: Outcome, reply: bytes) -> Result:
     return result
 
 
-def _absolute(path: bytes | None) -> bytes | None:
-    """A child reads the key file again, perhaps in another directory. Unlike abspath, this keeps "link/.." intact."""
-    if path:
-        with suppress(OSError):  # the working directory is gone
-            return os.path.join(os.getcwdb(), path)
-    return path
+def _query_at(question: Bytes) -> Request[tuple[bytes, Cursor]]:
+    sent = as_bytes('a query', question)
+
+    def request(connection: Connection) -> tuple[bytes, Cursor]:
+        outcome, cursor = Outcome(), _feed_h.Cursor()
+        end = c.query_at(connection.handle, sent, len(sent), outcome, cursor)
+        if end != DONE:
+            raise _error(end, sent, outcome)
+        try:
+            return bytes_at(outcome.reply, outcome.reply_size), Cursor(cursor.cluster, cursor.index)
+        finally:
+            c.free(outcome.reply)
+
+    return request
 
 
 class Caller(Reopening):
@@ -111,15 +126,15 @@ class Caller(Reopening):
 
     def __init__(self, servers: str | Iterable[Address], *, key_file: str | os.PathLike[str] | None = None,
                  program: str | None = None, timeout: float = 10) -> None:
-        options = c.Options(address_list(servers), _absolute(string('key_file', key_file)), string('program', program),
+        options = c.Options(address_list(servers), absolute(string('key_file', key_file)), string('program', program),
                             milliseconds(timeout))
 
-        def connect() -> Connection:
+        def connect() -> PooledConnection:
             why = ctypes.create_string_buffer(WHY_BYTES)
             handle = c.open(options, why, len(why))
             if handle is None:
                 raise open_error(why.value)
-            return Connection(handle, c.stop, close_handle)
+            return PooledConnection(handle, c.stop, close_handle, WORKERS_MAX)
 
         self._timeout = float(timeout)
         self._lanes = Lanes()
@@ -150,6 +165,29 @@ class Caller(Reopening):
         Raises Refused, NotYet if such a wait times out, or another NotDone. It is safe to send the query again."""
         return self._wait(self._question(question, timeout))[1]
 
+    def query_at(self, question: Bytes) -> tuple[bytes, Cursor]:
+        """As `query`, and also returns the cursor of exactly the state that answered. Pass it to `follow`.
+
+        It makes two round trips, each with the caller's timeout. After Ctrl-C or a cancellation, the query goes on in
+        the background until it ends."""
+        request = _query_at(question)
+        check_may_wait()
+        return self._own(time.monotonic() + self._timeout).wait(request)
+
+    def follow(self, prefix: str | bytes = '', cursor: Place = None, *, timeout: float | None = None) -> Feed[Event]:
+        """Returns an iterator of Pages with the events after `cursor` whose topics begin with `prefix`: see `publish`.
+
+            for page in caller.follow('jobs/', stored_cursor):
+                for event in page.events:
+                    print(event.topic, event.data)
+
+        Each event comes once and in order, across failovers and restarts, or the iterator raises Gap. `timeout` limits
+        only an outage: see Feed.
+
+        Without a cursor, this method waits for the leader's present one, so you get the events of every command that is
+        submitted after it has returned. The first page then has that cursor, and no events."""
+        return run_blocking(Feed(self._follower(prefix, cursor, timeout))._begin())
+
     async def submit_async(self, command: Bytes, *, timeout: float | None = None) -> Result:
         """As `submit`, for asyncio."""
         return _result(*await self._await(self._command(command, timeout)))
@@ -161,6 +199,22 @@ class Caller(Reopening):
     async def query_async(self, question: Bytes, *, timeout: float | None = None) -> bytes:
         """As `query`, for asyncio."""
         return (await self._await(self._question(question, timeout)))[1]
+
+    async def query_at_async(self, question: Bytes) -> tuple[bytes, Cursor]:
+        """As `query_at`, for asyncio. Each such call takes one of 64 threads; further ones are queued."""
+        request = _query_at(question)
+        return await (await self._own_async(time.monotonic() + self._timeout)).wait_async(request)
+
+    async def follow_async(self, prefix: str | bytes = '', cursor: Place = None, *,
+                           timeout: float | None = None) -> AsyncFeed[Event]:
+        """As `follow`, for asyncio: `async for page in await caller.follow_async(prefix)`.
+
+        These iterators need no threads. A leader lets 4,096 wait, of all its callers together."""
+        return await AsyncFeed(self._follower(prefix, cursor, timeout))._begin()
+
+    def _follower(self, prefix: str | bytes, cursor: Place, timeout: float | None) -> Follower[Event]:
+        return Follower(self, checked_prefix(topic_bytes('prefix', prefix)), cursor_of(cursor), self._seconds(timeout),
+                        event_of)
 
     def _command(self, command: Bytes, timeout: float | None) -> CallerCall:
         return CallerCall(c.SUBMIT, as_bytes('a command', command), self._seconds(timeout))

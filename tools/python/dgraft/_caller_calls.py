@@ -91,6 +91,10 @@ class CallerCall(Call):
         ending: Ending = self.wait_in_library() if may_wait_in_library() else super().wait()
         return ending
 
+    def take_reply(self, outcome: Outcome) -> bytes:
+        """Takes the reply of a call that is DONE, while its memory is valid."""
+        return bytes_at(outcome.reply, outcome.reply_size)
+
     def wait_in_library(self) -> Ending:
         outcome = Outcome() if self.earlier is None else self.earlier
         try:
@@ -133,7 +137,7 @@ def _done(number: int, end: int, result: int) -> None:
     try:
         _keep_thread_state(call.kept_states)
         outcome = Outcome.from_buffer_copy(Outcome.from_address(result))
-        call.value = end, outcome, bytes_at(outcome.reply, outcome.reply_size)
+        call.value = end, outcome, call.take_reply(outcome) if end == _replica_h.DONE else b''
     except BaseException as error:
         call.error = error
 

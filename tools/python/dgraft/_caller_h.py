@@ -3,14 +3,14 @@
 from ctypes import POINTER, Structure, c_char_p, c_int, c_size_t, c_uint, c_void_p, sizeof
 from functools import partial
 
-from . import _replica_h
+from . import _feed_h, _replica_h
 from ._library import function, opening_function, quick_function
 
 PREFIX = 'dgraft_caller_'
 
 CALLS_MAX = 8192
-OTHER, REFUSED, UNAVAILABLE, NOT_YET = range(4)
-SUBMIT, RETRY, QUERY = range(1, 4)
+OTHER, REFUSED, UNAVAILABLE, NOT_YET, GAP = range(5)
+SUBMIT, RETRY, QUERY, FOLLOW = range(1, 5)
 
 
 class Options(Structure):
@@ -22,6 +22,8 @@ call = partial(function(PREFIX + 'call_sized', c_int, c_size_t, c_void_p, c_int,
                         POINTER(_replica_h.Result), c_uint), sizeof(_replica_h.Result))
 call_async = partial(quick_function(PREFIX + 'call_async_sized', c_int, POINTER(c_size_t), c_void_p, c_int, c_char_p,
                                     c_size_t, POINTER(_replica_h.Call)), _replica_h.SIZES)
+query_at = function(PREFIX + 'query_at', c_int, c_void_p, c_char_p, c_size_t, POINTER(_replica_h.Result),
+                    POINTER(_feed_h.Cursor))
 cancel = quick_function(PREFIX + 'cancel', None, c_void_p, c_void_p)
 stop = function(PREFIX + 'stop', None, c_void_p)
 close = function(PREFIX + 'close', None, c_void_p)

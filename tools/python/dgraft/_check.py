@@ -29,7 +29,7 @@ class Finding(enum.Enum):
     SAVE_LOAD = 2  # `save` and `load` do not keep the state
     VERSION = 3  # the older program disagrees before the cluster's version has risen
     RESULTS = 4  # only results differ
-    CRASH = 5  # `apply` raised an exception, or a method crashed or hung
+    CRASH = 5  # `apply` raised an exception, or published too much; or a method crashed or hung
     NOT_CHECKED = 6  # wrong options or files, a missed comparison, or a fault that may be no bug
     DISK = 7  # only with `on_disk`: a batch, the bookmark, `roll_back` or a view is wrong
 
@@ -75,7 +75,7 @@ def check(make_state: Callable[[], State] | Callable[[str], State], commands: It
           *, path: str | os.PathLike[str] | None = None, older: Callable[[], State] | None = None, seed: int = 0,
           pause_ms: int = 2, timeout: float = 10, same_time_zone: bool = False, same_locale: bool = False,
           on_disk: bool = False) -> Report:
-    """Runs commands as members would, in many processes, and compares their results and states. In a unit test:
+    """Runs commands as members would, in many processes, and compares results, events and states. In a unit test:
 
         report = dgraft.check(Counter, [b'1', b'2', b'3'], pause_ms=1000)
         assert report, report.why
@@ -85,8 +85,8 @@ def check(make_state: Callable[[], State] | Callable[[str], State], commands: It
     and some saved states go to a temporary directory.
 
     States are compared by `digest`. Without one, the check compares how often each byte value occurs in what `save`
-    returns, and a difference is NOT_CHECKED. Only results are then compared between hash seeds, or if two saves of one
-    state differ, as with the time in a gzip header.
+    returns, and a difference is NOT_CHECKED. Only results and events are then compared between hash seeds, or if two
+    saves of one state differ, as with the time in a gzip header.
 
     The finding is also NOT_CHECKED if `save`, `freeze` or `digest` fails after the last command, or after the last one
     of `older`. A `save` or `freeze` that cannot work there must raise SaveLater. Earlier failures are only counted in

@@ -16,7 +16,7 @@ import tempfile
 import traceback
 import types
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Any, BinaryIO
 
@@ -66,6 +66,15 @@ def take_addresses(count: int) -> list[object]:
     return [(bytes(16 * size), (None,) * size, [], {}, size / 3, object()) for size in range(64) for _ in range(count)]
 
 
+@contextmanager
+def collected_events() -> Iterator[list[tuple[bytes, bytes]]]:
+    current.published = []
+    try:
+        yield current.published
+    finally:
+        current.published = None
+
+
 class Recorder(Machine):
     """Each event begins with the index of the last command that was applied, or 0."""
 
@@ -81,9 +90,10 @@ class Recorder(Machine):
             self.process = os.getpid()
             random.seed()
             self.ballast += [command, take_addresses(1 + self.process % 32)]
-        result, found = super().apply(command), context()
+        with collected_events() as events:
+            result, found = super().apply(command), context()
         self.index = found.index
-        self.calls.add(self.index, 'apply', (command, found), result)
+        self.calls.add(self.index, 'apply', (command, found), (result, events))
         return result
 
     def commit(self, bookmark: bytes) -> None:
@@ -147,12 +157,13 @@ def record(job: Job, folder: Path, make_state: Callable[..., State], older: Call
     return Report(finding, sentence(report.why), report.index, report.states_differ, report.results_differ)
 
 
-def repeat_call(machine: Machine, method: str, argument: Any) -> object:
+def repeat_call(machine: Machine, method: str, argument: Any) -> Any:
     if method != 'apply':
         return getattr(machine, method)(argument)
     command, current.replayed = argument
     try:
-        return machine.apply(command)
+        with collected_events() as events:
+            return machine.apply(command), events
     finally:
         current.replayed = None
 
@@ -163,13 +174,16 @@ def compare_calls(job: Job, machine: Machine, calls: list[Any], finding: Finding
         place = (f'at {noun} {index}' if index else 'before the first command') + circumstance
         signal.setitimer(signal.ITIMER_REAL, job.timeout)
         try:
-            if repeat_call(machine, method, argument) == expected:
+            found = repeat_call(machine, method, argument)
+            if found == expected:
                 continue
         except BaseException as error:
             traceback.print_exc()
             return Report(Finding.CRASH if method == 'apply' else finding, f'{method} raised {error!r} {place}', index)
         finally:
             signal.setitimer(signal.ITIMER_REAL, 0)
+        if method == 'apply' and found[0] == expected[0]:
+            return Report(finding, f'the published events first differ {place}', index)
         if method == 'apply':
             return Report(finding, f'the results first differ {place}', index, results_differ=True)
         return Report(finding, f'the states are first seen to differ {place}', index, states_differ=True)

@@ -51,7 +51,7 @@ Request = Callable[[Connection], T]
 
 
 class PooledConnection(Connection):
-    """The calls of dgraft/kv.h wait, so workers make them for asyncio and the main thread (_threads.py says why)."""
+    """Workers make the calls that can only wait, for asyncio and the main thread (_threads.py says why)."""
 
     def __init__(self, handle: int, stop: Callable[[int], None], close: Callable[[int], None], workers: int) -> None:
         super().__init__(handle, stop, close)
@@ -113,18 +113,18 @@ class Connected(Generic[C]):
         return connection
 
 
-class Reopening(Connected[Connection]):
+class Reopening(Connected[PooledConnection]):
     """An owner that opens a new connection in a child made by fork. `connect` raises OpenError.
 
     That looks up names and reads the key file, so it runs on a thread of its own: not on an event loop or gevent's hub,
     and not where it would hold back Ctrl-C."""
 
-    def __init__(self, noun: str, connect: Callable[[], Connection]) -> None:
+    def __init__(self, noun: str, connect: Callable[[], PooledConnection]) -> None:
         super().__init__(noun, connect())
         self._connect = connect
         self._locks: dict[int, _thread.LockType] = {}  # by process: an inherited lock may be held for ever
 
-    def _own(self, deadline: float) -> Connection:
+    def _own(self, deadline: float) -> PooledConnection:
         """Returns the connection of this process, or raises NotDone."""
         connection = self._current()
         if not connection.is_inherited():
@@ -134,7 +134,7 @@ class Reopening(Connected[Connection]):
         except TimeoutError:
             raise self._still_opening() from None
 
-    async def _own_async(self, deadline: float) -> Connection:
+    async def _own_async(self, deadline: float) -> PooledConnection:
         connection = self._current()
         if not connection.is_inherited():
             return connection
@@ -147,7 +147,7 @@ class Reopening(Connected[Connection]):
     def _still_opening(self) -> NotDone:
         return NotDone(f'the {self._noun} is still being opened again after fork: check the names of the servers')
 
-    def _reopen(self, deadline: float) -> Connection:
+    def _reopen(self, deadline: float) -> PooledConnection:
         lock = self._locks.setdefault(os.getpid(), original(_thread, 'allocate_lock')())
         if not lock.acquire(timeout=max(deadline - time.monotonic(), 0)):
             raise self._still_opening()

@@ -11,6 +11,7 @@ class Cause(enum.StrEnum):
     REFUSED = 'refused'  # the exception is a Refused
     UNAVAILABLE = 'unavailable'  # no leader has answered in time
     NOT_YET = 'not_yet'  # the exception is a NotYet
+    GAP = 'gap'  # the exception is a Gap
 
 
 class Error(Exception):
@@ -56,6 +57,16 @@ class NotYet(NotDone):
     """
 
     cause = Cause.NOT_YET
+
+
+class Gap(NotDone):
+    """From Caller.follow: events after the cursor are lost. Read the state with `query_at`, and follow from its cursor.
+
+    A member has only its newest `feed_mib` of events, and after a start only those since its snapshot or bookmark. A
+    cursor from before a restore is a gap, too.
+    """
+
+    cause = Cause.GAP
 
 
 class Unknown(Error):

@@ -7,11 +7,14 @@ from collections.abc import Iterable
 from typing import Any
 
 from . import _kv_h as c
-from ._arguments import Bytes, address_list, as_bytes, milliseconds, string, unsigned
+from ._arguments import Bytes, absolute, address_list, as_bytes, milliseconds, string, unsigned
 from ._connection import Connected, Connection, PooledConnection, Request
 from ._errors import NotDone, Unknown
+from ._events import Change, Place, checked_prefix, cursor_of
+from ._feed import AsyncFeed, Feed, run_blocking
 from ._library import bytes_at, open_error, sentence
 from ._threads import immortal
+from ._watch import Watcher, Watches
 
 Data = str | Bytes
 
@@ -118,10 +121,17 @@ class Client(Connected[PooledConnection]):
     def __init__(self, servers: str | Iterable[str], *, key_file: str | os.PathLike[str] | None = None,
                  timeout: float = 10) -> None:
         why = ctypes.create_string_buffer(c.WHY_BYTES)
-        handle = c.open(address_list(servers), string('key_file', key_file), milliseconds(timeout), why)
+        addresses, key_path = address_list(servers), string('key_file', key_file)
+        handle = c.open(addresses, key_path, milliseconds(timeout), why)
         if handle is None:
             raise open_error(why.value)
+        self._watches = Watches(addresses, absolute(key_path), float(timeout))
         super().__init__('client', PooledConnection(handle, c.stop, c.close, WORKERS_MAX))
+
+    def close(self) -> None:
+        """Ends the calls and watches that wait, with NotDone or Unknown. Later calls raise NotDone."""
+        super().close()
+        self._watches.close()
 
     def get(self, key: Data) -> bytes | None:
         """Returns the value of a key, or None if the key does not exist."""
@@ -152,6 +162,30 @@ class Client(Connected[PooledConnection]):
         """As `list`, without fetching the values."""
         return [*self._usable().wait(_list(c.list_keys, prefix, limit))]
 
+    def watch(self, prefix: Data = b'', cursor: Place = None) -> Feed[Change]:
+        """Returns an iterator of Pages with the keys that begin with `prefix`, and then with each of their changes.
+
+            keys = {}
+            for page in client.watch('config/'):
+                if page.reset:
+                    keys.clear()
+                for change in page.events:
+                    if change.value is None:
+                        keys.pop(change.key, None)
+                    else:
+                        keys[change.key] = change.value
+                if page.ready:
+                    print(keys)
+
+        Without a cursor, and after any gap, it lists the keys. A listing begins with `reset`, includes the changes made
+        meanwhile, and ends with the first page that is `ready`. Until then, a value may go back. From then on, each put
+        and each delete that removed a key comes once and in order. The client's timeout limits only an outage: see
+        Feed. Without a cursor, this method waits for the first page, so no later change is missed.
+
+        A watch has a thread only while it lists; if it is closed during an outage, that thread stays until the timeout.
+        A client's first watch opens one more socket, and so must be able to read the key file."""
+        return run_blocking(Feed(self._watcher(prefix, cursor))._begin())
+
     async def get_async(self, key: Data) -> bytes | None:
         """As `get`, for asyncio."""
         return await self._usable().wait_async(_get(key))
@@ -175,3 +209,10 @@ class Client(Connected[PooledConnection]):
     async def keys_async(self, prefix: Data = b'', *, limit: int | None = None) -> builtins.list[bytes]:
         """As `keys`, for asyncio."""
         return [*await self._usable().wait_async(_list(c.list_keys, prefix, limit))]
+
+    async def watch_async(self, prefix: Data = b'', cursor: Place = None) -> AsyncFeed[Change]:
+        """As `watch`, for asyncio: `async for page in await client.watch_async(prefix)`."""
+        return await AsyncFeed(self._watcher(prefix, cursor))._begin()
+
+    def _watcher(self, prefix: Data, cursor: Place) -> Watcher:
+        return Watcher(self._watches, self._usable, checked_prefix(_sized('a prefix', prefix)[0]), cursor_of(cursor))

@@ -2,6 +2,7 @@
 
 from ctypes import CFUNCTYPE, POINTER, c_bool, c_char_p, c_int, c_size_t, c_uint, c_void_p, py_object
 
+from . import _feed_h
 from ._library import function, opening_function
 
 PREFIX = 'dgraft_kv_'
@@ -22,5 +23,7 @@ put_if_value = function(PREFIX + 'put_if_value', c_int, c_void_p, *_bytes * 3, c
 delete_if_value = function(PREFIX + 'delete_if_value', c_int, c_void_p, *_bytes * 2, c_char_p)
 list = function(PREFIX + 'list', c_int, c_void_p, *_bytes, Visit, py_object, c_char_p)
 list_keys = function(PREFIX + 'list_keys', c_int, c_void_p, *_bytes, Visit, py_object, c_char_p)
+watch = function(PREFIX + 'watch', c_int, c_void_p, *_bytes, POINTER(_feed_h.Cursor), _feed_h.Visit, py_object,
+                 c_char_p)
 stop = function(PREFIX + 'stop', None, c_void_p)
 close = function(PREFIX + 'close', None, c_void_p)

@@ -22,6 +22,7 @@ from . import _replica_h as c
 from ._arguments import Bytes, as_bytes, check_function, check_takes_one, has_plain_method, unsigned
 from ._disk import Clearable, Durable, Freezable, Streaming, View
 from ._errors import NotStored, NotYet, Refused, SaveLater, StateLost
+from ._events import topic_bytes
 from ._library import bytes_at, sentence
 from ._outside import Accepting, Queryable
 from ._reader import Reader
@@ -87,6 +88,7 @@ class Context:
 class _Current(threading.local):
     save_version: int | None = None
     replayed: Context | None = None  # of a command that `check` applies without the library
+    published: list[tuple[bytes, bytes]] | None = None  # collects a command's events for `check`
 
 
 current = _Current()
@@ -104,6 +106,22 @@ def note_size(size: int) -> None:
     """Tells about how many bytes `save` would return now. If that has fallen to a quarter, the state is saved soon,
     which frees the space of the last save. It has an effect only in the methods that a replica calls."""
     c.note_size(unsigned('size', size, 2**64 - 1))
+
+
+def publish(topic: str | bytes, data: Bytes = b'') -> None:
+    """Publishes an event from `apply`. Callers get it with Caller.follow, and choose events by a prefix of the topic.
+    Anywhere else, as when a unit test calls `apply` itself, it has no effect.
+
+    Events must depend on the state and the command alone, because a consumer gets them from whichever member leads. So
+    change what you publish, or begin to publish, only from a new `version` of the cluster on.
+
+    A topic may have 4,096 bytes, and the events of one command 1 MiB and 8 KiB together; each counts up to 31 further
+    bytes. A command that exceeds this is logged, and is a Gap for all consumers. A zero byte in the topic raises
+    ValueError, which ends the process like any exception in `apply`: check what you put into a topic."""
+    name, content = topic_bytes('topic', topic), as_bytes("an event's data", data)
+    c.publish(name, content, len(content))
+    if current.published is not None:
+        current.published.append((name, content))
 
 
 def context() -> Context:
