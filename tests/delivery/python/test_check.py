@@ -43,7 +43,14 @@ class Buggy(Notes):
         super().load(b'' if self.bug == 'saved hash' and int(key) != hash('key') else notes)
 
 
-class Large(Buggy, dgraft.Freezable, dgraft.Streaming):
+class Publishing(Buggy):
+    def apply(self, command: bytes) -> bytes:
+        extras = {'event set': list(set('abcdefgh')), 'event random': random.random(), 'event size': 'x' * 2**21}
+        dgraft.publish('topic', repr(extras.get(self.bug) if command == COMMANDS[6] else command).encode())
+        return super().apply(command)
+
+
+class Large(Publishing, dgraft.Freezable, dgraft.Streaming):
     def freeze(self) -> Any:
         return copy.deepcopy(self)
 
@@ -148,6 +155,11 @@ class Check(Case):
         self.expect(Finding.SAVE_LOAD, 'hash seed', partial(Buggy, 'saved hash'), COMMANDS)
         commands = [dgraft.Command(command, version=1) for command in COMMANDS]
         self.expect(Finding.VERSION, 'older', partial(Buggy, 'early', 2), commands, older=Buggy)
+
+    def test_events_are_compared(self) -> None:
+        for bug in 'event set', 'event random':
+            self.assertEqual(self.expect(Finding.APPLY, 'events first differ', partial(Publishing, bug), COMMANDS), 7)
+        self.expect(Finding.CRASH, 'published', partial(Publishing, 'event size'), COMMANDS)
 
     def test_a_save_that_stops_working_must_postpone(self) -> None:
         self.assertEqual(self.expect(Finding.NOT_CHECKED, 'raising SaveLater', partial(Tired, KeyError), COMMANDS), 10)

@@ -16,15 +16,17 @@ RAFTCTL, RAFTD = (f'{os.environ["DGRAFT_BUILD"]}/tools/{name}/{name}' for name i
 SERVER = address(1)
 
 
-class Client(Case):
-    def serve(self) -> dgraft.Client:
+class ClientCase(Case):
+    def serve(self, *options: str) -> dgraft.Client:
         self.room = self.enterContext(Nodes(RAFTCTL, RAFTD, '.'))
         self.room.raftctl('key', 'new', 'key')
         self.room.format(1)
-        self.raftd = self.room.start(1, '--key', 'key', '--spares', '0')
+        self.raftd = self.room.start(1, '--key', 'key', '--spares', '0', *options)
         until('raftd', lambda: ' ready on ' in self.raftd.log())
         return self.enterContext(dgraft.Client([SERVER], key_file='key', timeout=PATIENCE))
 
+
+class Client(ClientCase):
     def ask(self, *arguments: str) -> str:
         return self.room.raftctl(*arguments, '--servers', SERVER, '--key', 'key', '--timeout', PATIENCE)
 
