@@ -18,9 +18,7 @@
 
 #define SWEEP_EVERY_NS NS_PER_S
 
-/* The next leader may have restarted lately, and have only newer events. So a cursor is renewed after this time, */
-#define CURSOR_AGE_NS (5 * NS_PER_S)
-/* and after each such part of the ring. */
+/* Cursors are also renewed after each such part of the ring. */
 #define CURSOR_AGE_PART 4u
 
 void dgraft_feed_open(struct feed *feed, struct applier *applier)
@@ -176,7 +174,6 @@ void dgraft_feed_take_request(struct feed *feed, const struct feed_facts *facts,
         .source = request->request.kind == FEED_LOG ? FEED_OF_LOG : FEED_OF_EVENTS,
         .reply = {feed->sender, request->source, answer_to(&request->request, DGRAFT_CLIENT_OK, NULL, 0)},
         .program = program,
-        .begun_ns = feed->base->now_ns,
         .heard_at_ns = feed->base->now_ns};
     if (read_request(feed, &request->request, &model)) {
         model.clear = model.asked.after;
@@ -235,13 +232,7 @@ static bool awaits_events(const struct feed *feed, const struct feed_waiter *wai
 
 static void wake_if_due(struct feed *feed, struct feed_waiter *waiter)
 {
-    if (!awaits_events(feed, waiter) || waiter->asked.after >= feed->matched) {
-        return;
-    }
-    if (feed->base->now_ns >= waiter->begun_ns + CURSOR_AGE_NS) {
-        waiter->asked.due = feed->matched;
-    }
-    if (waiter->asked.after < feed->aging.stale || (waiter->asked.due != 0 && waiter->asked.due <= feed->matched)) {
+    if (awaits_events(feed, waiter) && dgraft_feed_is_due(feed, waiter)) {
         wake_resting(feed, waiter);
     }
 }
@@ -255,20 +246,16 @@ static void sweep_waiter(struct feed *feed, struct feed_waiter *waiter)
     }
 }
 
-/* The calls of a consumer may time out before any waiter is old, so cursors have an age of their own. */
 static void sweep(struct feed *feed)
 {
     const dgraft_time_ns now_ns = feed->base->now_ns;
     const dgraft_index applied = feed->applier->applied;
     struct feed_aging *aging = &feed->aging;
-    if (now_ns >= aging->at_ns) {
-        aging->stale = dgraft_max(aging->stale, aging->next);
-        aging->next = applied;
-        aging->at_ns = now_ns + CURSOR_AGE_NS;
-    }
+    feed->is_stalled = applied == aging->swept[0] && applied < feed->swept_commit;
+    aging->stale = dgraft_max(aging->stale, aging->swept[FEED_AGE_SWEEPS - 1]);
+    memmove(aging->swept + 1, aging->swept, sizeof aging->swept - sizeof aging->swept[0]);
+    aging->swept[0] = applied;
 
-    feed->is_stalled = applied == feed->swept_applied && applied < feed->swept_commit;
-    feed->swept_applied = applied;
     feed->swept_commit = feed->base->commit;
     feed->sweep_at_ns = now_ns + SWEEP_EVERY_NS;
     dgraft_feed_visit_waiters(feed, sweep_waiter);
@@ -297,6 +284,11 @@ static void dismiss_waiter(struct feed *feed, struct feed_waiter *waiter)
 /* Queues the waiters that have something to read, or cannot wait here any longer. */
 static void wake_waiters(struct feed *feed, const struct feed_facts *facts)
 {
+    /* A new leader does not know how old the cursors are. */
+    if (facts->leadership.own_term > feed->aging.term && !facts->leadership.is_behind) {
+        feed->aging.term = facts->leadership.own_term;
+        feed->aging.stale = feed->applier->applied;
+    }
     if (feed->prefix_count > 0) {
         wake_for_events(feed);
     }

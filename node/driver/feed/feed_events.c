@@ -68,8 +68,7 @@ static struct page fill_page(struct feed *feed, const struct feed_prefix *prefix
     return page;
 }
 
-/* Returns whether a waiter gets a page even without events. */
-static bool is_due(const struct feed *feed, const struct feed_waiter *waiter)
+bool dgraft_feed_is_due(const struct feed *feed, const struct feed_waiter *waiter)
 {
     const struct feed_request *asked = &waiter->asked;
     return (asked->due != 0 && asked->due <= feed->ring->through) ||
@@ -107,7 +106,7 @@ enum feed_outcome dgraft_feed_answer_events(struct feed *feed, const struct feed
     }
 
     const struct page page = fill_page(feed, waiter->prefix, waiter->clear);
-    if (page.is_last && page.size == FEED_ANSWER_BYTES && !is_due(feed, waiter)) {
+    if (page.is_last && page.size == FEED_ANSWER_BYTES && !dgraft_feed_is_due(feed, waiter)) {
         waiter->clear = page.through;
         return FEED_HAS_NOTHING;
     }

@@ -29,6 +29,9 @@
 #define FEED_BUCKETS           4096u
 #define FEED_READERS_MAX       96u /* the fragment layer has 128 lanes, also for peers and other clients */
 
+/* The next leader may have restarted lately, and have only newer events. So a cursor is renewed after so many seconds. */
+#define FEED_AGE_SWEEPS 5u
+
 /* The two have a queue each, so that an archiver does not wait behind thousands of watchers. */
 enum feed_source { FEED_OF_LOG, FEED_OF_EVENTS, FEED_SOURCES };
 
@@ -56,7 +59,6 @@ struct feed_waiter {
     struct feed_prefix *prefix; /* NULL: it asks for the log, or for "now" */
     dgraft_index clear;         /* no event matches between its cursor and this entry */
     const char *program;        /* its name, for the answer to "now" */
-    dgraft_time_ns begun_ns;
     dgraft_time_ns heard_at_ns;
     struct dgraft_read read;
     bool is_unconfirmed; /* that read has failed */
@@ -100,10 +102,10 @@ struct feed_facts {
 
 /* When waiters that have nothing to read get an empty page, so that their cursors stay valid. */
 struct feed_aging {
-    dgraft_index stale;   /* a cursor before this entry is too old */
-    dgraft_index next;    /* so is one before this entry, */
-    dgraft_time_ns at_ns; /* from this time on */
-    uint64_t bytes;       /* that were published when the ring last made cursors stale */
+    dgraft_index stale;                  /* a cursor before this entry is too old */
+    dgraft_index swept[FEED_AGE_SWEEPS]; /* `applied` at the last sweeps, the newest first */
+    uint64_t bytes;                      /* that were published when the ring last made cursors stale */
+    dgraft_term term;                    /* in which this node last led */
 };
 
 struct feed {
@@ -136,9 +138,8 @@ struct feed {
     dgraft_time_ns next_at_ns;   /* when the queues have their share of the time again */
     dgraft_time_ns served_at_ns; /* when they last had it */
     dgraft_time_ns sweep_at_ns;
-    dgraft_index swept_commit;  /* at the last sweep */
-    dgraft_index swept_applied; /* the same */
-    bool is_stalled;            /* nothing was applied between two sweeps, although entries were committed */
+    dgraft_index swept_commit; /* at the last sweep */
+    bool is_stalled;           /* nothing was applied between two sweeps, although entries were committed */
     struct bytes records;
     struct bytes page;
 };
@@ -203,6 +204,8 @@ void dgraft_feed_wake_sender(struct feed *feed);
 
 enum feed_outcome { FEED_ANSWERED, FEED_HAS_NOTHING, FEED_LACKS_ROOM };
 
+/* Returns whether a waiter for events gets a page even without any. */
+bool dgraft_feed_is_due(const struct feed *feed, const struct feed_waiter *waiter);
 enum feed_outcome dgraft_feed_answer_events(struct feed *feed, const struct feed_facts *facts,
                                             struct feed_waiter *waiter);
 enum feed_outcome dgraft_feed_answer_log(struct feed *feed, const struct feed_facts *facts,

@@ -226,9 +226,19 @@ Test(cluster_feed, a_quiet_cursor_is_renewed_although_its_calls_are_short)
     submit(0);
     unsigned calls = 1;
     for (; follow("quiet") != DGRAFT_REPLICA_DONE; calls++) {
-        cr_assert(result.cause == DGRAFT_CALLER_NOT_YET && calls < 60, "%s", result.why);
+        cr_assert(result.cause == DGRAFT_CALLER_NOT_YET && calls < 32, "%s", result.why);
     }
     cr_assert(calls > 20 && consumer.cursor.index > first && consumer.events == 0);
+    close_cluster();
+}
+
+Test(cluster_feed, a_new_leader_renews_a_quiet_cursor)
+{
+    open_cluster(1, 2000);
+    const uint64_t first = consumer.cursor.index;
+    submit(0);
+    dgraft_test_stop(test, dgraft_test_leader(test), DGRAFT_TEST_CLOSE);
+    cr_assert(follow("quiet") == DGRAFT_REPLICA_DONE && consumer.cursor.index > first, "%s", result.why);
     close_cluster();
 }
 
