@@ -10,8 +10,8 @@
  *
  * LOG adds time u64, offset u32 and size u32 to the request. Its page has up to `size` bytes of whole records, as they
  * are stored. A larger record comes in parts: `through` stays until the last one, and `offset` counts the bytes before
- * each. The page for FEED_NOW is a struct feed_present. An entry `after` whose log time is not `time` (0: any) is a gap:
- * if an only voter's directory is set back, other entries get the same indexes and terms.
+ * each. The page for FEED_NOW is a struct feed_present. An entry `after` whose log time is not `time` (0: any) is a
+ * gap: if an only voter's directory is set back, other entries get the same indexes and terms.
  *
  * EVENTS adds due u64, program u32 (as in caller_protocol.h), 0 u32, and a prefix. Its page has the events of whole
  * commands whose topics begin with the prefix. It may be empty: once the entry `due` (0: none) is applied, and if the

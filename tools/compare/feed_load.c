@@ -2,9 +2,9 @@
  *
  *     feed_load raftd|etcd SERVER SECONDS WRITERS WATCHERS all|own
  *
- * SERVER is the leader. Values have 128 bytes, and 10,000 keys have 1,000 prefixes. A watcher sees all keys, or those of
- * one prefix. A lone writer pauses after each put. Prints puts and events per second, the listings after gaps, and the
- * median microseconds from the start of a lone writer's put to its answer and to its event. */
+ * SERVER is the leader. Values have 128 bytes, and 10,000 keys have 1,000 prefixes. A watcher sees all keys, or those
+ * of one prefix. A lone writer pauses after each put. Prints puts and events per second, the listings after gaps, and
+ * the median microseconds from the start of a lone writer's put to its answer and to its event. */
 #include "feed_load.h"
 
 #include "clock.h"

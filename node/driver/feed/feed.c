@@ -13,7 +13,8 @@
 /* The share of this much idle time is saved up, so that a follower which has caught up is answered at once. */
 #define SAVED_MAX_NS (SHARE * SLICE_NS)
 
-/* A read that has met a hanging disk, or a pause of the process, must not keep the queues waiting many times as long. */
+/* A read that has met a hanging disk, or a pause of the process, must not keep the queues waiting many times as
+ * long. */
 #define PAUSE_MAX_NS (250 * NS_PER_MS)
 
 #define SWEEP_EVERY_NS NS_PER_S

@@ -17,8 +17,8 @@ static bool matches(const struct feed_prefix *prefix, const uint8_t *event)
            memcmp(event + FEED_EVENT_HEAD_BYTES, prefix->bytes, prefix->size) == 0;
 }
 
-/* Adds the matching events of the command that begins with the event at a place, and moves on. Returns false, and adds none, if the page has
- * others and no room for these. */
+/* Adds the matching events of the command that begins with the event at a place, and moves on. Returns false, and adds
+ * none, if the page has others and no room for these. */
 static bool add_command(struct feed *feed, const struct feed_prefix *prefix, const uint8_t *event,
                         struct feed_place *place, struct page *page)
 {

@@ -1,4 +1,5 @@
-/* Looks at each new event once, however many wait: its topic's prefixes are looked up in a hash table (feed_state.h). */
+/* Looks at each new event once, however many wait: its topic's prefixes are looked up in a hash table
+ * (feed_state.h). */
 #include "feed_state.h"
 
 #include <stdlib.h>

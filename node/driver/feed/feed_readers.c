@@ -1,5 +1,5 @@
-/* Watches the pages of events that are under way in fragments (feed_state.h). Most of such a page is sent when its reader
- * acknowledges earlier fragments, or fails to, so that time is charged as well. */
+/* Watches the pages of events that are under way in fragments (feed_state.h). Most of such a page is sent when its
+ * reader acknowledges earlier fragments, or fails to, so that time is charged as well. */
 #include "feed_state.h"
 
 /* Two full pages keep a path busy. An address may have thousands of waiters, and must not take the room of others. */
@@ -91,7 +91,8 @@ bool dgraft_feed_reassemble(struct feed *feed, struct dgraft_fragments *fragment
     return is_complete;
 }
 
-/* The fragment layer repeats the fragments of all messages in one call, so the pages pay for their share of the bytes. */
+/* The fragment layer repeats the fragments of all messages in one call, so the pages pay for their share of the
+ * bytes. */
 void dgraft_feed_wake_sender(struct feed *feed)
 {
     if (feed->reader_count == 0 || feed->base->now_ns < feed->sender->fragments_at_ns) {

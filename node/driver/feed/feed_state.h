@@ -29,7 +29,8 @@
 #define FEED_BUCKETS           4096u
 #define FEED_READERS_MAX       96u /* the fragment layer has 128 lanes, also for peers and other clients */
 
-/* The next leader may have restarted lately, and have only newer events. So a cursor is renewed after so many seconds. */
+/* The next leader may have restarted lately, and have only newer events. So a cursor is renewed after so many
+ * seconds. */
 #define FEED_AGE_SWEEPS 5u
 
 /* The two have a queue each, so that an archiver does not wait behind thousands of watchers. */
