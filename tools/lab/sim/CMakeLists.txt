@@ -13,9 +13,10 @@ add_library(simulator STATIC
     checks/sim_causes.c checks/sim_check.c checks/sim_check_disk.c checks/sim_check_sessions.c
     checks/sim_check_snapshot.c checks/sim_check_versions.c checks/sim_check_wire.c checks/sim_health.c
     checks/sim_linear.c checks/sim_members.c checks/sim_tree.c
+    feed/sim_feed.c feed/sim_feed_check.c feed/sim_feed_consumers.c
     host/sim_host.c
     kv/sim_kv.c kv/sim_kv_check.c kv/sim_kv_clients.c kv/sim_kv_nodes.c kv/sim_kv_operator.c kv/sim_kv_steady.c
-    kv/sim_kv_world.c
+    kv/sim_kv_watch.c kv/sim_kv_world.c
     life/sim_callers.c life/sim_callers_balancer.c life/sim_callers_busy.c life/sim_callers_clients.c
     life/sim_callers_overload.c life/sim_callers_program.c life/sim_callers_queue.c
     life/sim_callers_recovery.c life/sim_callers_steady.c life/sim_callers_waiting.c
@@ -31,10 +32,14 @@ add_library(simulator STATIC
 dgraft_compile_options(simulator)
 target_compile_definitions(simulator PRIVATE _GNU_SOURCE)
 # The checker reads what reached a disk with storage's own decoders of batches and slots.
-target_include_directories(simulator PUBLIC . acts archive campaign checks host kv life stored world PRIVATE ${DGRAFT_STORAGE_FOLDERS})
+target_include_directories(simulator PUBLIC . acts archive campaign checks feed host kv life stored world
+                           PRIVATE ${DGRAFT_STORAGE_FOLDERS})
 # The acts "calls", "stored", "life" and "callers" host a replica in place of a node.
 dgraft_uses_private(simulator PRIVATE admin client/caller client/feed client/threads driver/private metrics state system
                     replica replica/base replica/bootstrap replica/callers replica/calls replica/operate)
+# The act "feed" looks at what a driver keeps for its consumers.
+set_source_files_properties(feed/sim_feed.c PROPERTIES
+                            INCLUDE_DIRECTORIES "${DGRAFT_NODE_FOLDERS};${DGRAFT_WIRE_FOLDERS}")
 target_link_libraries(simulator PUBLIC dgraft::testing PkgConfig::DGRAFT_XXHASH PRIVATE dgraft_archiver dgraft_cli dgraft_kv)
 add_library(dgraft::sim ALIAS simulator)
 

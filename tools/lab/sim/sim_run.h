@@ -36,6 +36,7 @@
  *   sim_life.c      replicas that are opened, backed up and restored as by a program
  *   sim_callers.c   processes that call such replicas, and are not members
  *   sim_archive.c   an archiver that follows them
+ *   sim_feed.c      consumers of their events
  *   sim_run.c       the loop; then healing, and what a healthy cluster must do */
 #ifndef SIM_RUN_H
 #define SIM_RUN_H
@@ -615,6 +616,8 @@ void sim_versions_heal(struct sim_run *run);
 /* sim_kv.c */
 /* Runs clients of kv.h against a cluster of their own, if the run has that act. */
 bool sim_kv(struct sim_run *run);
+/* The same with a watch, for the act "feed". */
+bool sim_kv_watched(struct sim_run *run, struct sim_random *random);
 
 /* sim_life.c */
 /* Returns false after a finding. */
@@ -627,6 +630,10 @@ bool sim_callers(struct sim_run *run);
 /* sim_archive.c */
 /* The act "archive". Returns false after a finding. */
 bool sim_archive(struct sim_run *run);
+
+/* sim_feed.c */
+/* The act "feed". Returns false after a finding. */
+bool sim_feed(struct sim_run *run);
 
 /* sim_stored.c */
 /* Runs a cluster of replicas with a state on a disk, if the run has that act. */

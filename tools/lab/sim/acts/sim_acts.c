@@ -71,7 +71,7 @@ void sim_manner_text(const struct sim_manner *manner, char text[SIM_MANNER_BYTES
 bool sim_manner_lacks_usual_cluster(const struct sim_manner *manner)
 {
     const sim_act_set apart = SIM_ACT_BIT(SIM_ACT_STORED) | SIM_ACT_BIT(SIM_ACT_LIFE) | SIM_ACT_BIT(SIM_ACT_CALLERS) |
-                              SIM_ACT_BIT(SIM_ACT_SPACE) | SIM_ACT_BIT(SIM_ACT_ARCHIVE);
+                              SIM_ACT_BIT(SIM_ACT_SPACE) | SIM_ACT_BIT(SIM_ACT_ARCHIVE) | SIM_ACT_BIT(SIM_ACT_FEED);
     return manner->told && manner->acts != 0 && (manner->acts & ~apart) == 0;
 }
 
@@ -86,6 +86,11 @@ bool sim_manner_expects(const struct sim_manner *manner, enum sim_count count)
     }
     if (count >= SIM_COUNT_ACT_ARCHIVE && count <= SIM_COUNT_ARCHIVE_REFUSED) {
         return manner->told ? (manner->acts & SIM_ACT_BIT(SIM_ACT_ARCHIVE)) != 0 : count == SIM_COUNT_ACT_ARCHIVE;
+    }
+    if (count >= SIM_COUNT_ACT_FEED && count <= SIM_COUNT_FEED_FAILOVER) {
+        const bool is_common = count < SIM_COUNT_FEED_FULL_PAGE;
+        return manner->told ? is_common && (manner->acts & SIM_ACT_BIT(SIM_ACT_FEED)) != 0
+                            : count == SIM_COUNT_ACT_FEED;
     }
     if (sim_manner_lacks_usual_cluster(manner) && !is_of_stored && !is_of_life && !is_of_callers) {
         return false;

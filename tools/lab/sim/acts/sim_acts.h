@@ -48,7 +48,8 @@
     X(SPACE, "space", ACT_SPACE, 50000)                                                                                \
     X(SKEW, "skew", ACT_SKEW, 100000)                                                                                  \
     X(REVERT, "revert", ACT_REVERT, 100000)                                                                            \
-    X(ARCHIVE, "archive", ACT_ARCHIVE, 50000)
+    X(ARCHIVE, "archive", ACT_ARCHIVE, 50000)                                                                          \
+    X(FEED, "feed", ACT_FEED, 50000)
 
 enum sim_act {
 #define SIM_ACT_ENUM(name, text, count, share) SIM_ACT_##name,

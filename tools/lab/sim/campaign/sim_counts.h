@@ -269,6 +269,19 @@
     X(ARCHIVE_RESTORED, "points that were restored from an archive")                                                   \
     X(ARCHIVE_UPGRADED, "commands after an upgrade that were restored from an archive")                                \
     X(ARCHIVE_REFUSED, "points that a copy of an archive could not give")                                              \
+    X(ACT_FEED, "clusters whose consumers caught up after faults")                                                     \
+    X(FEED_EVENT, "events that consumers got")                                                                         \
+    X(FEED_NOT_YET, "answers that a consumer has no events yet")                                                       \
+    X(FEED_GAP, "gaps in a feed")                                                                                      \
+    X(FEED_QUERY, "queries that gave a cursor")                                                                        \
+    X(FEED_READY, "listings that a watch completed")                                                                   \
+    X(FEED_CURSOR, "pages of changes that a watch got")                                                                \
+    X(FEED_RELISTED, "gaps in a watch")                                                                                \
+    X(FEED_FULL_PAGE, "full pages of events")                                                                          \
+    X(FEED_PARTIAL, "turns of a watched node whose store was partial")                                                 \
+    X(FEED_RESTORED, "gaps in a feed because of a restore")                                                            \
+    X(FEED_FORGOTTEN, "clusters that forgot their frozen consumers")                                                   \
+    X(FEED_FAILOVER, "failovers that gave quiet consumers no gap")                                                     \
     X(ACT_SPACE, "clusters with a stored state that wrote again after other files were removed")                       \
     X(SPACE_REFUSED, "clusters that refused commits to keep disk space for a snapshot")                                \
     X(SPACE_WAITED, "commits that waited for a slow snapshot beyond their timeout")                                    \

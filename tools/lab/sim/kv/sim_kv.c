@@ -350,7 +350,7 @@ static bool survive_last_event(struct sim_kv *world)
     if (!sim_kv_wait(world, SETTLE_NS / 2)) {
         return false;
     }
-    if (world->run->options.seed % STEADY_EVERY == 0) {
+    if (world->run->options.seed % STEADY_EVERY == 0 && world->watch == NULL) {
         return sim_kv_survive_steady_load(&world->clients[0]);
     }
     if (kind == 0 && world->seats > 1) {
@@ -380,33 +380,42 @@ static bool open_clients(struct sim_kv *world)
     return true;
 }
 
-bool sim_kv(struct sim_run *run)
+/* `prepare` may change what was drawn; NULL: nothing is. */
+static bool run_world(struct sim_run *run, struct sim_random *random, bool (*prepare)(struct sim_kv *world))
 {
-    if (!sim_does(run, SIM_ACT_KV)) {
-        return true;
-    }
-
     struct sim_kv *world = calloc(1, sizeof *world);
     if (world == NULL) {
         return sim_check_fail(&run->check, "out of memory");
     }
 
     world->run = run;
-    world->random = &run->act_random[SIM_ACT_KV];
+    world->random = random;
     world->now_ns = run->now_ns;
     draw_world(world);
-    bool holds = sim_kv_world_open(world);
+    bool holds = sim_kv_world_open(world) && (prepare == NULL || prepare(world));
     if (holds) {
         sim_trace_line(&run->trace, 0, "kv: begins with %u members, %u given, access %d", world->seats, world->given,
                        (int)world->access);
         format_cluster(world);
-        holds = open_clients(world) && survive_faults(world) && survive_last_event(world);
+        holds = open_clients(world) && survive_faults(world) && survive_last_event(world) &&
+                (world->watch == NULL || sim_kv_watch_catches_up(world->watch));
         if (holds || sim_check_is_stalled(&run->check)) {
             holds = sim_kv_check_history(world) && holds;
         }
     }
 
     sim_kv_world_close(world);
+    sim_kv_watch_close(world->watch);
     free(world);
     return holds;
+}
+
+bool sim_kv(struct sim_run *run)
+{
+    return !sim_does(run, SIM_ACT_KV) || run_world(run, &run->act_random[SIM_ACT_KV], NULL);
+}
+
+bool sim_kv_watched(struct sim_run *run, struct sim_random *random)
+{
+    return run_world(run, random, sim_kv_watch_open);
 }

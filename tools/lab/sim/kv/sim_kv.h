@@ -10,6 +10,7 @@
  *   sim_kv_clients.c  the clients and their host
  *   sim_kv_operator.c the requests of raftctl, and their rule
  *   sim_kv_steady.c   calls at a fixed rate, with the rules of sim_steady.h
+ *   sim_kv_watch.c    a watch, and its rules; only for the act "feed"
  *   sim_kv_check.c    the rules for calls */
 #ifndef SIM_KV_H
 #define SIM_KV_H
@@ -18,6 +19,7 @@
 #include "sim_run.h"
 #include "time_units.h"
 
+#include <feed_ring.h>
 #include <kv_frontend.h>
 #include <kv_service.h>
 
@@ -69,6 +71,7 @@ struct sim_kv_node {
     struct dgraft_transport *peers;
     struct dgraft_transport *clients;
     struct kv *store;
+    struct dgraft_feed_ring ring;
     struct kv_service *service;
     struct dgraft_admin *admin;
     struct dgraft_driver *driver; /* NULL: down */
@@ -133,6 +136,11 @@ struct sim_kv {
     struct sim_kv_client clients[SIM_KV_CLIENTS];
 
     struct sim_kv_operator operating;
+
+    struct sim_kv_watch *watch; /* NULL: none, and the next three are 0. The last client makes its calls */
+    uint64_t ring_bytes;
+    uint64_t snapshot_every;
+    uint64_t memory_bytes; /* as for kv_limit */
 
     struct sim_kv_call **calls;
     uint64_t call_count;
@@ -202,6 +210,19 @@ bool sim_kv_ask_transfer(struct sim_kv *world, const struct sim_kv_node *leader,
 bool sim_kv_ask_upgrade(struct sim_kv *world);
 /* Call it after each turn of a member. */
 void sim_kv_operator_watch(const struct sim_kv_node *node);
+
+/* sim_kv_watch.c */
+struct kv_command;
+bool sim_kv_watch_open(struct sim_kv *world);
+/* Call it after the clients are closed. NULL is ignored. */
+void sim_kv_watch_close(struct sim_kv_watch *watch);
+/* Call these before and after each step of its client. */
+void sim_kv_watch_begin_calls(struct sim_kv_watch *watch, struct sim_kv_client *client);
+void sim_kv_watch_end_calls(struct sim_kv_watch *watch, struct sim_kv_client *client);
+/* Returns whether an applied command is one of the watch's. */
+bool sim_kv_watch_takes(struct sim_kv_node *node, const struct dgraft_applied *entry, const struct kv_command *command);
+/* L-WATCH. Returns false after a finding. */
+bool sim_kv_watch_catches_up(struct sim_kv_watch *watch);
 
 /* sim_kv_check.c */
 void sim_kv_check_applied(struct sim_kv_node *node, const struct dgraft_applied *entry);

@@ -245,13 +245,20 @@ static void end_call(struct sim_kv_client *client, uint32_t thread)
 static uint64_t step_threads(struct sim_kv_client *client)
 {
     struct sim_kv *world = client->world;
-    bool is_called = client == &world->clients[0] && world->operating.waits;
+    const bool watches = world->watch != NULL && client == &world->clients[SIM_KV_CLIENTS - 1];
+    bool is_called = watches || (client == &world->clients[0] && world->operating.waits);
+    if (watches) {
+        sim_kv_watch_begin_calls(world->watch, client);
+    }
     for (uint32_t thread = 0; thread < SIM_KV_THREADS; thread++) {
         const bool is_due = client->calls[thread] == NULL && world->now_ns >= client->next_ns[thread];
         is_called = (is_due && begin_call(client, thread)) || client->calls[thread] != NULL || is_called;
     }
 
     uint64_t due_ns = is_called ? dgraft_client_step(client->client) : UINT64_MAX;
+    if (watches) {
+        sim_kv_watch_end_calls(world->watch, client);
+    }
     for (uint32_t thread = 0; thread < SIM_KV_THREADS; thread++) {
         if (client->calls[thread] != NULL && client->calls[thread]->ask.outcome.state != CLIENT_UNDER_WAY) {
             end_call(client, thread);

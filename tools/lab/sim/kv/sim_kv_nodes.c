@@ -2,6 +2,8 @@
 #include "min_max.h"
 #include "sim_kv.h"
 
+#include <admin_private.h>
+#include <kv_snapshot.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -109,6 +111,26 @@ static void apply(void *context, const struct dgraft_applied *entries, size_t co
     }
 }
 
+/* The store is the context of all functions of its machine. Its ring leads back to the node. */
+static void apply_to_store(void *store, const struct dgraft_applied *entries, size_t count)
+{
+    apply((char *)((struct kv *)store)->feed - offsetof(struct sim_kv_node, ring), entries, count);
+}
+
+static void use_whole_store(struct sim_kv_node *node, struct dgraft_driver_options *options)
+{
+    const struct sim_kv *world = node->world;
+    node->ring = (struct dgraft_feed_ring){.bytes_max = world->ring_bytes};
+    dgraft_admin_name_program(node->admin, KV_PROGRAM);
+    kv_publish_to(node->store, &node->ring);
+    kv_limit(node->store, world->memory_bytes);
+    options->machine = kv_machine(node->store);
+    options->machine.apply = apply_to_store;
+    options->snapshot_every = world->snapshot_every;
+    options->core.compact_tail = world->snapshot_every / 4;
+    options->core.compact_slow_max = world->snapshot_every;
+}
+
 static struct dgraft_seal_options seal_options(const struct sim_kv *world)
 {
     return (struct dgraft_seal_options){
@@ -167,6 +189,9 @@ static enum dgraft_status open_driver(struct sim_kv_node *node, struct dgraft_wh
     options.core.entry_bytes_max = 65536;
     options.core.election_timeout_ns = 2 * world->run->election_timeout_ns; /* fewer heartbeats: the act is long */
     options.core.heartbeat_interval_ns = options.core.election_timeout_ns / 4;
+    if (world->watch != NULL) {
+        use_whole_store(node, &options);
+    }
     return dgraft_driver_open(&options, world->now_ns, &node->driver, why);
 }
 
@@ -209,6 +234,7 @@ void sim_kv_node_kill(struct sim_kv_node *node)
     dgraft_admin_free(node->admin);
     kv_service_free(node->service);
     kv_free(node->store);
+    dgraft_feed_ring_reset(&node->ring, 0);
     close_transport(&node->peers);
     close_transport(&node->clients);
     node->driver = NULL;
@@ -259,10 +285,12 @@ void sim_kv_node_turn(struct sim_kv_node *node)
     }
 
     sim_turn(world->run, node->driver, world->now_ns, world->now_ns);
+    world->run->counts.of[SIM_COUNT_FEED_PARTIAL] += !kv_whole(node->store);
     if (node->slot != SIM_KV_STRANGER) {
         sim_kv_operator_watch(node);
     }
-    if (!node->performing && dgraft_driver_write_ready(node->driver)) {
+    const bool has_file_work = world->watch != NULL && dgraft_driver_file_work_ready(node->driver);
+    if (!node->performing && (has_file_work || dgraft_driver_write_ready(node->driver))) {
         const uint64_t sync_ns = sim_random_between(world->random, plan->sync_min_ns, plan->sync_max_ns);
         node->performing = true;
         sim_kv_plan(world, world->now_ns + sync_ns, SIM_KV_PERFORM, node->slot);
@@ -278,6 +306,9 @@ void sim_kv_node_perform(struct sim_kv_node *node)
     if (node->driver != NULL && dgraft_driver_write_ready(node->driver)) {
         dgraft_driver_perform(node->driver);
         dgraft_driver_spare(node->driver);
+    }
+    if (node->driver != NULL && node->world->watch != NULL && dgraft_driver_file_work_ready(node->driver)) {
+        (void)dgraft_driver_file_work(node->driver);
     }
     sim_kv_node_wake(node, node->world->now_ns);
 }

@@ -4,6 +4,7 @@
 
 #include "sim_archive.h"
 #include "sim_callers.h"
+#include "sim_feed.h"
 
 #include <stdlib.h>
 
@@ -61,6 +62,9 @@ bool sim_life_operate(struct sim_life_world *world, uint64_t duration_ns)
         }
         if (world->archive != NULL) {
             sim_archive_operate(world->archive);
+        }
+        if (world->feed != NULL) {
+            sim_feed_operate(world->feed);
         }
         if (!sim_life_wait(world, POLL_NS)) {
             return false;
@@ -205,6 +209,9 @@ bool sim_life_survives_its_loss(struct sim_life_world *world)
     }
     if (world->archive != NULL) {
         sim_archive_note_loss(world->archive);
+    }
+    if (world->feed != NULL) {
+        sim_feed_note_loss(world->feed);
     }
     return sim_life_restore(world, (uint32_t)sim_random_between(world->random, 1, 3)) && starts_all(world);
 }

@@ -145,10 +145,12 @@ struct sim_life_world {
     struct sim_life_history history;            /* the committed commands, as far as a member has applied them */
     uint32_t places[SIM_LIFE_COMMANDS_MAX + 1]; /* of each command there, from 1; 0: it is not there */
     uint32_t done;                              /* the last place whose command was DONE */
+    uint32_t failed;                            /* calls that were not DONE */
     struct sim_life_backup backup;              /* the newest of this cluster */
     struct sim_life_fetch fetch;
     struct sim_callers *callers; /* NULL except in the act "callers" (sim_callers.h) */
     struct sim_archive *archive; /* the same, for "archive" (sim_archive.h) */
+    struct sim_feed *feed;       /* the same, for "feed" (sim_feed.h) */
 };
 
 enum sim_life_event {
@@ -157,7 +159,8 @@ enum sim_life_event {
     SIM_LIFE_CALL,
     SIM_LIFE_FAULT,
     SIM_LIFE_CALLER,
-    SIM_LIFE_ARCHIVER
+    SIM_LIFE_ARCHIVER,
+    SIM_LIFE_CONSUMER
 };
 
 /* The power fails within a call of the library, which then runs to its end. Nothing that it does then counts. */

@@ -1,7 +1,7 @@
 /* The process of a member of the act "life": it is opened as a program does, and the simulator stands in for the
  * threads of its node (sim_life.h). */
 #include "min_max.h"
-#include "sim_life.h"
+#include "sim_feed.h"
 
 #include <string.h>
 
@@ -63,6 +63,7 @@ void sim_life_spawn(struct sim_life_member *member, void (*run)(void *member))
 {
     sim_host_begin(&member->host);
     member->state = member->committed;
+    sim_feed_note_new_state(member);
     member->disk->full_seen = 0;
     member->has_unset_clock = sim_random_chance(&member->world->clock_random, SIM_PERCENT(50));
     member->had_disk_limit = false;
@@ -142,6 +143,10 @@ void sim_life_step(struct sim_life_member *member, enum sim_host_event event)
     struct sim_life_world *world = member->world;
     struct sim_process *process = &member->host.process;
     sim_life_measure(member);
+    if (world->feed != NULL && process->driver != NULL) {
+        sim_feed_note_step(member);
+    }
+
     if (event == SIM_HOST_PERFORM) {
         sim_host_perform(&member->host);
     } else if (event == SIM_HOST_WORK) {

@@ -3,6 +3,7 @@
 #include "min_max.h"
 #include "sim_archive.h"
 #include "sim_callers.h"
+#include "sim_feed.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -70,6 +71,9 @@ static size_t apply(void *state, const void *command, size_t size, void *result)
     } else if (member->world->archive != NULL && member == &member->world->archive->reader) {
         sim_archive_check_replay(member->world->archive, number);
     }
+    if (member->world->feed != NULL) {
+        sim_feed_publish(member, number);
+    }
     dgraft_put_u32(result, number);
     return 4;
 }
@@ -119,6 +123,7 @@ static bool load(void *state, const void *bytes, size_t size)
     struct sim_life_member *member = state;
     struct sim_life_data *data = &member->state.data;
     const uint8_t *end = (const uint8_t *)bytes + size;
+    sim_feed_note_new_state(member);
     data->count = sim_life_count_of(end);
     data->earlier = dgraft_get_u32(end - 4);
     memcpy(data->numbers, (const uint8_t *)bytes + member->world->plan.padding_bytes,
@@ -129,6 +134,7 @@ static bool load(void *state, const void *bytes, size_t size)
 static bool clear(void *state)
 {
     struct sim_life_data *data = &((struct sim_life_member *)state)->state.data;
+    sim_feed_note_new_state(state);
     data->count = data->earlier = 0;
     return true;
 }
@@ -190,6 +196,9 @@ struct dgraft_replica_options sim_life_program(struct sim_life_member *member, c
     if (member->world->archive != NULL) {
         options.version = SIM_ARCHIVE_VERSIONS;
     }
+    if (member->world->feed != NULL) {
+        options.query = sim_feed_query;
+    }
     return options;
 }
 
@@ -205,6 +214,7 @@ static void take_end(void *argument, enum dgraft_replica_end end, const struct d
 {
     const struct sim_life_member *member = argument;
     struct sim_life_world *world = member->world;
+    world->failed += end != DGRAFT_REPLICA_DONE;
     if (sim_life_is_dead(member) || end != DGRAFT_REPLICA_DONE || result->size == 0) {
         return;
     }

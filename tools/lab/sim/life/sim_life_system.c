@@ -1,7 +1,7 @@
 /* What the act "life" adds to a host's system: directories, a time of day, and a disk that fills up (sim_life.h). */
 #include "file_names.h"
 #include "min_max.h"
-#include "sim_life.h"
+#include "sim_feed.h"
 
 #include <string.h>
 
@@ -24,9 +24,14 @@ static int lock_directory(void *context, const char *path)
 
 static void adjust_driver(void *context, struct dgraft_driver_options *options)
 {
-    const uint64_t every = ((struct sim_life_member *)context)->world->plan.snapshot_every;
+    const struct sim_life_world *world = ((struct sim_life_member *)context)->world;
+    const uint64_t every = world->plan.snapshot_every;
     sim_host_adjust_driver(context, options, every);
     options->snapshot_long_tail_bytes = every % 4 == 0 ? 128 * every : 0;
+    if (world->feed != NULL && options->machine.feed != NULL) {
+        options->machine.feed->bytes_max = world->feed->ring_bytes;
+        options->core.entry_bytes_max = FEED_EVENTS_PAGE_BYTES; /* it also limits the size of answers */
+    }
 }
 
 static struct sim_life_member *owner_of(struct dgraft_fs *fs)

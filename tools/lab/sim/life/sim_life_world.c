@@ -1,6 +1,7 @@
 /* The events, the network and the faults of the act "life" (sim_life.h). */
 #include "sim_archive.h"
 #include "sim_callers.h"
+#include "sim_feed.h"
 
 #include <stdarg.h>
 #include <stdlib.h>
@@ -52,6 +53,10 @@ static void deliver(void *context, const struct dgraft_address *from, const stru
         sim_callers_intercept(world, from, &envelope.to, bytes, size)) {
         return;
     }
+    const struct sim_feed_consumer *consumer = sim_feed_find(world->feed, &envelope.to);
+    if (consumer != NULL) {
+        sim_feed_check_sent(consumer, &world->members[sender], bytes, size);
+    }
     if (sender > SIM_LIFE_MEMBERS_MAX || !sim_life_is_dead(&world->members[sender])) {
         dgraft_sim_send_enveloped(&world->network, world->now_ns, &envelope, bytes, size);
     }
@@ -99,6 +104,15 @@ static void arrive(struct sim_life_world *world, struct sim_packet *packet)
         sim_archive_takes(world->archive, packet->from, &envelope.to, bytes, packet->size - sizeof envelope)) {
         free(packet);
         return;
+    }
+    struct sim_feed_consumer *consumer = sim_feed_find(world->feed, &envelope.to);
+    if (consumer != NULL) {
+        sim_feed_deliver(consumer, packet->from, &envelope.to, bytes, packet->size - sizeof envelope);
+        free(packet);
+        return;
+    }
+    if (sim_feed_find(world->feed, &envelope.from) != NULL) {
+        world->feed->heard_ns = world->now_ns;
     }
     if (world->callers != NULL && packet->from <= SIM_LIFE_MEMBERS_MAX) {
         sim_callers_check_datagram(&world->members[packet->from], bytes, packet->size - sizeof envelope);
@@ -214,6 +228,9 @@ static void happen(struct sim_life_world *world, const struct sim_planned *plann
         break;
     case SIM_LIFE_ARCHIVER:
         sim_archive_step(world->archive);
+        break;
+    case SIM_LIFE_CONSUMER:
+        sim_feed_step(&world->feed->consumers[planned->node]);
         break;
     case SIM_LIFE_FAULT:
         if (world->is_faulty) {
