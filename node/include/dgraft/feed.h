@@ -7,8 +7,9 @@
  * exactly once.
  *
  * Events are never stored. A member has the newest `feed_mib` of them in memory; after a start, only those since its
- * snapshot or bookmark. An older cursor is a gap, and so is one from before a restore. A consumer holds nothing back:
- * the leader forgets it after three silent seconds. */
+ * snapshot. With a state on a disk, it then has only those of commands that were not yet in its log. An older cursor is
+ * a gap, and so is one from before a restore. A consumer holds nothing back: the leader forgets it after three silent
+ * seconds. */
 #ifndef DGRAFT_FEED_H
 #define DGRAFT_FEED_H
 
