@@ -111,6 +111,7 @@ static void *write_keys(void *unused)
 }
 
 struct watcher {
+    bool was_ready;
     unsigned listings;
     unsigned events; /* since the last cursor */
 };
@@ -121,7 +122,8 @@ static bool visit(void *context, const struct dgraft_feed_event *event)
     watcher->events += event->kind == DGRAFT_FEED_PUT && event->index != 0;
     if (event->kind == DGRAFT_FEED_RESET && watcher->listings++ > 0) {
         listings++;
-    } else if (event->kind == DGRAFT_FEED_READY && watcher->listings == 1) {
+    } else if (event->kind == DGRAFT_FEED_READY && !watcher->was_ready) {
+        watcher->was_ready = true;
         note_ready();
     } else if (event->kind == DGRAFT_FEED_CURSOR) {
         note_events(watcher->events);
@@ -143,7 +145,7 @@ static void *watch_keys(void *unused)
     }
 
     struct dgraft_feed_cursor cursor = {0, 0};
-    struct watcher watcher = {0, 0};
+    struct watcher watcher = {.was_ready = false};
     (void)dgraft_kv_watch(open_client(), prefix, strlen(prefix), &cursor, visit, &watcher, why);
     errx(1, "%s", why);
 }

@@ -4,9 +4,14 @@
 /* A page may end empty after so many events, so that one waiter does not take more than a slice of time. */
 #define SCANNED_MAX 16384u
 
+/* All queued waiters share this much, which takes a second or two. With full pages, a crowd's calls would time out
+ * before their turn. */
+#define ROUND_BYTES ((size_t)32 * 1024 * 1024)
+
 struct page {
     dgraft_index through;
-    size_t size; /* with the answer's head */
+    size_t size;     /* with the answer's head */
+    size_t size_max; /* unless it has only one command */
     uint32_t scanned;
     bool is_last; /* nothing follows it in the ring */
 };
@@ -31,7 +36,7 @@ static bool add_command(struct feed *feed, const struct feed_prefix *prefix, con
         if (!matches(prefix, event)) {
             continue;
         }
-        if (!is_first && size + bytes > FEED_EVENTS_PAGE_BYTES) {
+        if (!is_first && size + bytes > page->size_max) {
             return false;
         }
         memcpy(feed->page.bytes + size, event, bytes);
@@ -46,7 +51,9 @@ static bool add_command(struct feed *feed, const struct feed_prefix *prefix, con
 static struct page fill_page(struct feed *feed, const struct feed_prefix *prefix, dgraft_index after)
 {
     const struct dgraft_feed_ring *ring = feed->ring;
-    struct page page = {.through = after, .size = FEED_ANSWER_BYTES};
+    const size_t share_bytes = ROUND_BYTES / feed->queues[FEED_OF_EVENTS].count; /* this waiter is among them */
+    struct page page = {
+        .through = after, .size = FEED_ANSWER_BYTES, .size_max = dgraft_min_size(share_bytes, FEED_EVENTS_PAGE_BYTES)};
     struct feed_place place = {ring->count, 0};
     const uint8_t *event = NULL;
     do {

@@ -46,6 +46,7 @@ struct feed_reply {
 struct feed_list {
     struct feed_waiter *first;
     struct feed_waiter *last;
+    uint32_t count;
 };
 
 struct feed_waiter {

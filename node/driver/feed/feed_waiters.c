@@ -17,12 +17,14 @@ static void link_waiter(struct feed_waiter *waiter, struct feed_list *list)
     waiter->previous = list->last;
     *(list->last != NULL ? &list->last->next : &list->first) = waiter;
     list->last = waiter;
+    list->count++;
 }
 
 static void unlink_waiter(const struct feed_waiter *waiter)
 {
     *(waiter->previous != NULL ? &waiter->previous->next : &waiter->list->first) = waiter->next;
     *(waiter->next != NULL ? &waiter->next->previous : &waiter->list->last) = waiter->previous;
+    waiter->list->count--;
 }
 
 void dgraft_feed_move(struct feed_waiter *waiter, struct feed_list *list)
