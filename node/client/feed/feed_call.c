@@ -38,9 +38,10 @@ void dgraft_client_read_feed_refusal(const struct client_request *request, const
     out->kind = refusal == CALLER_DECLINED || refusal == CALLER_NO_FEED ? REFUSAL_DECLINED : REFUSAL_REJECTED;
     if (request->kind == FEED_LOG || refusal == CALLER_REJECTED) {
         (void)snprintf(out->why, sizeof out->why, "%.*s", text_bytes, text);
-    } else if (refusal == CALLER_DECLINED) { /* its own words are about an unknown request, or the wrong key for one */
+    } else if (refusal == CALLER_DECLINED) {
         (void)snprintf(out->why, sizeof out->why,
-                       "%.100s has no feed: it needs dgraft 0.10.0 or later, and to be raftd or use replica.h", server);
+                       "%.100s serves no events: %.*s (raftd and replica.h serve them from dgraft 0.10.0 on)", server,
+                       text_bytes, text);
     } else if (refusal == CALLER_GAP) {
         (void)snprintf(out->why, sizeof out->why, "the feed has a gap: %.*s; read the state again", text_bytes, text);
     } else {

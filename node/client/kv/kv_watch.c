@@ -167,7 +167,9 @@ bool dgraft_client_watch_run(struct shared_client *shared, struct kv_watch *watc
         free(call.answer);
         left_ns = time_left_ns(&call.request, timeout_ns);
         if (fault != NULL && left_ns == 0) {
-            (void)snprintf(why, CLIENT_WHY_BYTES, "%s", fault);
+            const bool is_outage = call.request.timeout_ns != 0 && dgraft_client_timed_out(&call.request);
+            (void)snprintf(why, CLIENT_WHY_BYTES, "%s%.450s",
+                           is_outage ? "an outage has outlasted the timeout; its last request: " : "", fault);
             return false;
         }
     }

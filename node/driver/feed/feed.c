@@ -61,6 +61,24 @@ static void send_away(struct feed_reply reply, const struct feed_facts *facts)
     dgraft_feed_reply(reply, DGRAFT_CLIENT_NOT_LEADER, address, strlen(address));
 }
 
+/* A leader learns only later that its state has diverged. A consumer that may have its wrong events gets a gap, which
+ * no other member would give it. A quiet one gets its newest cursor, because the next leader may have just
+ * restarted. */
+static void dismiss(const struct feed *feed, const struct feed_facts *facts, const struct feed_waiter *waiter)
+{
+    const dgraft_index after = waiter->asked.after;
+    if (waiter->source == FEED_OF_EVENTS && has_diverged(feed) && after >= feed->applier->checkpoints.wrong_from &&
+        after <= feed->led_through) {
+        dgraft_feed_refuse(waiter->reply, CALLER_GAP, "the member that gave this cursor has diverged");
+    } else if (waiter->clear > after && !has_diverged(feed)) {
+        uint8_t head[FEED_ANSWER_BYTES];
+        dgraft_feed_encode_head(feed, facts, waiter->clear, head);
+        dgraft_feed_reply(waiter->reply, DGRAFT_CLIENT_OK, head, sizeof head);
+    } else {
+        send_away(waiter->reply, facts);
+    }
+}
+
 /* Decodes a request. Returns false after refusing one that no member of this program would take. */
 static bool read_request(const struct feed *feed, const struct dgraft_client_request *request,
                          struct feed_waiter *model)
@@ -89,7 +107,7 @@ static bool read_request(const struct feed *feed, const struct dgraft_client_req
 static bool turn_down(const struct feed *feed, const struct feed_facts *facts, const struct feed_waiter *model)
 {
     if (!may_serve(feed, facts, model->source)) {
-        send_away(model->reply, facts);
+        dismiss(feed, facts, model);
     } else if (facts->fingerprint == 0 && feed->log->durable < feed->applier->applied) {
         dgraft_feed_reply(model->reply, DGRAFT_CLIENT_BUSY, "", 0); /* its entry may not be stored here yet */
     } else if (facts->fingerprint == 0) {
@@ -194,7 +212,7 @@ static enum feed_outcome answer_waiter(struct feed *feed, const struct feed_fact
         return FEED_ANSWERED;
     }
     if (!may_serve(feed, facts, waiter->source) || waiter->is_unconfirmed) {
-        send_away(waiter->reply, facts);
+        dismiss(feed, facts, waiter);
         return FEED_ANSWERED;
     }
     return waiter->source == FEED_OF_LOG ? dgraft_feed_answer_log(feed, facts, waiter)
@@ -289,6 +307,9 @@ static void wake_waiters(struct feed *feed, const struct feed_facts *facts)
     if (facts->leadership.own_term > feed->aging.term && !facts->leadership.is_behind) {
         feed->aging.term = facts->leadership.own_term;
         feed->aging.stale = feed->applier->applied;
+    }
+    if (may_serve(feed, facts, FEED_OF_EVENTS)) {
+        feed->led_through = feed->applier->applied;
     }
     if (feed->prefix_count > 0) {
         wake_for_events(feed);

@@ -127,9 +127,10 @@ struct feed {
     enum feed_source next_source;
     bool turns_away; /* the waiters were last told that they cannot wait here, and none has rested since */
 
-    dgraft_index served;  /* of the log */
-    dgraft_index matched; /* of the events */
-    uint64_t resets;      /* of the ring, by then */
+    dgraft_index led_through; /* no cursor that this node has given out is after this entry */
+    dgraft_index served;      /* of the log */
+    dgraft_index matched;     /* of the events */
+    uint64_t resets;          /* of the ring, by then */
     uint32_t prefix_count;
     uint32_t longest_prefix;
     struct feed_aging aging;

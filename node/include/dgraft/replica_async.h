@@ -183,7 +183,7 @@ void dgraft_replica_reply(const void *bytes, size_t size);
  *
  * Events must depend on the state and the command alone, like the state: a consumer gets them from whichever member
  * leads. So a program that changes what it publishes, or begins to publish, must do so from a new `version` of the
- * cluster on. */
+ * cluster on. dgraft_replica_check compares events, but running members do not. */
 void dgraft_replica_publish(const char *topic, const void *data, size_t size);
 
 /* For `query` only: rejects the query, and discards any reply made before or after this call. The caller's call ends as

@@ -20,7 +20,7 @@ found 3 "$release" --key cluster.key --leaders 1
 patiently settled "$today"
 patiently "$release/raftctl" put old value
 raftctl watch 2>declined && die 'a watch has ended without a failure'
-grep -q 'has no feed: it needs dgraft 0.10.0' declined || die "the watch says: $(<declined)"
+grep -q 'from dgraft 0.10.0 on' declined || die "the watch says: $(<declined)"
 
 check_and_stop TERM 1
 start_version 1 "$today" --key cluster.key --leaders 1

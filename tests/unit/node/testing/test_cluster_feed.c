@@ -20,6 +20,7 @@ static struct dgraft_caller *caller;
 static struct dgraft_replica_result result;
 static struct consumer consumer;
 static unsigned complaints, gaps, disorders, ended;
+static void *states[4], *faulty;
 static char filler[DGRAFT_FEED_COMMAND_BYTES_MAX];
 
 /* The command is the size of a further event. */
@@ -28,7 +29,7 @@ static size_t apply(void *state, const void *command, size_t size, void *bytes)
     size_t extra = 0;
     (void)bytes;
     memcpy(&extra, command, size);
-    ++*(unsigned *)state;
+    *(unsigned *)state += state == faulty ? 100 : 1;
     dgraft_replica_publish("a/1", state, sizeof(unsigned));
     dgraft_replica_publish("a/2", state, sizeof(unsigned));
     if (extra > 0) {
@@ -49,6 +50,12 @@ static bool load(void *state, const void *bytes, size_t size)
     return true;
 }
 
+static uint64_t digest(void *state, unsigned version)
+{
+    (void)version;
+    return *(unsigned *)state;
+}
+
 static void query(void *state, const void *question, size_t size)
 {
     (void)question, (void)size;
@@ -64,8 +71,10 @@ static void log_line(void *state, const char *line)
 
 static void start(struct dgraft_test *cluster, unsigned id, struct dgraft_replica_options *options)
 {
-    (void)cluster, (void)id;
-    *options = (struct dgraft_replica_options){.state = calloc(1, sizeof(unsigned)),
+    (void)cluster;
+    states[id] = calloc(1, sizeof(unsigned));
+    *options = (struct dgraft_replica_options){.state = states[id],
+                                               .digest = digest,
                                                .apply = apply,
                                                .save = save,
                                                .load = load,
@@ -239,6 +248,44 @@ Test(cluster_feed, a_new_leader_renews_a_quiet_cursor)
     submit(0);
     dgraft_test_stop(test, dgraft_test_leader(test), DGRAFT_TEST_CLOSE);
     cr_assert(follow("quiet") == DGRAFT_REPLICA_DONE && consumer.cursor.index > first, "%s", result.why);
+    close_cluster();
+}
+
+static void follow_quietly(void *unused)
+{
+    (void)unused;
+    consumer.end = follow("quiet");
+    ended++;
+}
+
+Test(cluster_feed, a_leader_that_steps_down_renews_the_cursors_that_wait)
+{
+    open_cluster(1, 3000);
+    const uint64_t first = consumer.cursor.index;
+    const unsigned leader = dgraft_test_leader(test);
+    dgraft_test_spawn(test, follow_quietly, NULL);
+    (void)dgraft_test_sleep(test, 100);
+    submit(0);
+    for (unsigned id = leader % 3 + 1; id != leader; id = id % 3 + 1) {
+        dgraft_test_stop(test, id, DGRAFT_TEST_KILL); /* so that no later leader renews it */
+    }
+    (void)dgraft_test_sleep(test, 2000);
+    cr_assert(ended == 1 && consumer.end == DGRAFT_REPLICA_DONE && consumer.cursor.index > first);
+    close_cluster();
+}
+
+Test(cluster_feed, the_consumers_of_a_leader_that_has_diverged_get_a_gap)
+{
+    open_cluster(1, 0);
+    faulty = states[dgraft_test_leader(test)];
+    submit(0);
+    while (follow("a/") == DGRAFT_REPLICA_DONE) {
+    }
+    cr_assert(consumer.events == 2 && result.cause == DGRAFT_CALLER_GAP, "%s", result.why);
+    cr_assert(disorders > 0 && read_state(&consumer) && consumer.count == 1);
+    disorders = 0;
+    submit(0);
+    cr_assert(follow("a/") == DGRAFT_REPLICA_DONE && consumer.count == 2, "%s", result.why);
     close_cluster();
 }
 
