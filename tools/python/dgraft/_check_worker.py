@@ -6,6 +6,7 @@ The others have other hash seeds. They replay these calls, from the beginning an
 import ctypes
 import faulthandler
 import io
+import mmap
 import os
 import pickle
 import random
@@ -60,6 +61,9 @@ class Journal:
                     yield pickle.load(file)
 
 
+_runs = mmap.mmap(-1, 1)  # counts the forked processes, which share it
+
+
 def take_addresses(count: int) -> list[object]:
     """Returns so many objects of each small size and each kind that Python recycles. While they live, the next objects
     get other addresses than in a process with another count."""
@@ -89,7 +93,8 @@ class Recorder(Machine):
         if self.process != os.getpid():  # Python does not notice the library's fork
             self.process = os.getpid()
             random.seed()
-            self.ballast += [command, take_addresses(1 + self.process % 32)]
+            _runs[0] = _runs[0] % 32 + 1
+            self.ballast += [command, take_addresses(_runs[0])]
         with collected_events() as events:
             result, found = super().apply(command), context()
         self.index = found.index
