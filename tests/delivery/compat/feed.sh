@@ -30,5 +30,5 @@ await grep -q '^ready' n9.out
 patiently "$release/raftctl" put new value
 await grep -q '^put.new.value$' n9.out
 grep -q '^put.old.value$' n9.out || die 'the listing lacks a key'
-stop 9
+stop KILL 9
 check_and_stop TERM 3 2 1

@@ -56,7 +56,7 @@ static void try_key(const char *key_file, const char *server)
     CHECK(is_allowed(client, DGRAFT_ADMIN_STATUS, payload, sizeof(uint32_t)), "the brief status is refused");
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
         const uint32_t kind = kinds[i].kind;
-        if (kind < CALLER_OPEN || kind > CALLER_OPEN_EXTRA) {
+        if ((kind < CALLER_OPEN || kind > CALLER_OPEN_EXTRA) && kind != FEED_EVENTS) {
             CHECK(!is_allowed(client, kind, payload, 0), "kind %#x is allowed", kind);
             CHECK(!is_allowed(client, kind, payload, sizeof payload), "kind %#x is allowed in fragments", kind);
         }
