@@ -65,7 +65,9 @@ struct pending_proposals {
     uint32_t group_count;
     uint32_t plain_count; /* plain proposals at the front of the group, which get their checksums when encoded */
     uint64_t total;
-    dgraft_term term;              /* at the last dgraft_proposals_refuse_stale */
+    dgraft_term term;                      /* at the last dgraft_proposals_refuse_stale */
+    const struct dgraft_proposal *limited; /* may wait, and must get a log time up to `latest_ns`; NULL: none */
+    uint64_t latest_ns;
     struct proposal_queue zombies; /* answered and overwritten, but their bytes are still being written */
 };
 
@@ -169,8 +171,11 @@ enum dgraft_status dgraft_proposals_submit(struct requests *requests, struct dgr
 uint32_t dgraft_proposals_take_in(struct requests *requests);
 /* Removes the commands from the waiting proposals, and returns them as a list. The caller answers them. */
 struct dgraft_proposal *dgraft_proposals_take_commands(struct requests *requests);
+/* See dgraft_driver_propose_until. */
+enum dgraft_status dgraft_proposals_submit_until(struct requests *requests, struct dgraft_proposal *proposal,
+                                                 uint64_t latest_ns);
 /* Refuses the waiting commands and ends of sessions if the term has changed since the last call: another leader may have
- * refused such a command, or used such a session. */
+ * refused such a command, or used such a session. Also refuses a proposal that has waited beyond its `latest_ns`. */
 void dgraft_proposals_refuse_stale(struct requests *requests, dgraft_term term);
 /* Returns how many of the waiting proposals should be sent before the others are encoded. */
 uint32_t dgraft_proposals_ahead(const struct requests *requests);

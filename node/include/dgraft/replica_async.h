@@ -1,5 +1,5 @@
-/* Asynchronous commands and reads, results of any size, events, and local reads. The following rules hold for all
- * functions of replica.h.
+/* Asynchronous commands and reads, results of any size, events, timers, and local reads. The following rules hold for
+ * all functions of replica.h.
  *
  * A thread that is cancelled (pthread_cancel) during a call completes that call, and is cancelled in its next call at
  * the latest.
@@ -162,6 +162,35 @@ struct dgraft_replica_context {
 
 /* For `apply` only: describes the command that it was given. Returns false anywhere else. */
 bool dgraft_replica_get_context(struct dgraft_replica_context *context);
+
+#define DGRAFT_REPLICA_NEVER UINT64_MAX
+
+/* The option `next_due` writes the command that is due next into this struct, and returns when it is due, or
+ * DGRAFT_REPLICA_NEVER. If that time has come, the leader submits the command, bypassing `accept`. All times are log
+ * times, like `time_ns` above. The function must not change the state, but need not be deterministic.
+ *
+ * It runs on a leader that has applied all earlier commands: at once, when the returned time comes, and after commands
+ * or an upgrade, but then at most every 10 ms. One command is under way at a time, and at most 100 a second.
+ *
+ * A command that stays due is applied once a leader serves. It may come late, twice or needlessly, and slightly early if
+ * a clock steps back, so `apply` must check the deadline against its own `time_ns`. To add such a command to a running
+ * service, return DGRAFT_REPLICA_NEVER until `version` has risen.
+ *
+ * The struct belongs to the library, and is valid until the function returns. */
+struct dgraft_replica_due {
+    char command[64]; /* you write these two */
+    size_t size;
+
+    unsigned version; /* of the cluster's commands */
+
+    /* When this leader began, or came back from a stall: more than a second in which it could not take commands, as in
+     * a pause, a long `save`, a hanging or full disk, or a jump of the clocks. Nobody could renew a lease just before. */
+    uint64_t serving_since_ns;
+
+    /* At [id]: when this leader last heard that member, but at least `serving_since_ns`. Its own is the present time. A
+     * member is heard while its library runs, even if its program hangs. Allow at least an election timeout. */
+    uint64_t heard_ns[65];
+};
 
 /* How many replies a member keeps for retries, and how many bytes. Beyond either, it drops the oldest. */
 #define DGRAFT_REPLICA_KEPT_REPLIES_MAX     8192u

@@ -126,8 +126,8 @@ struct dgraft_replica_check_report {
  *     undone   A difference that later commands undo: a slow or stored state is not compared after each one.
  *     mmap     A second transaction in a store that writes only through mmap, because a timer then does the kills. So
  *              check LMDB without MDB_WRITEMAP.
- *     untried  Bugs in `query`, `clear`, `is_empty` or an interrupted `load`; power failures, because a kill loses no
- *              write; and replies, which may differ between members. */
+ *     untried  Bugs in `query`, `next_due`, `clear`, `is_empty` or an interrupted `load`; power failures, because a
+ *              kill loses no write; and replies, which may differ between members. */
 enum dgraft_replica_finding dgraft_replica_check(const struct dgraft_replica_options *options,
                                                  const struct dgraft_replica_check_options *check,
                                                  struct dgraft_replica_check_report *report);

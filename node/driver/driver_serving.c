@@ -1,0 +1,41 @@
+/* Tells the layer above what a leader knows about the time and the members, for the commands that it submits by itself
+ * (driver_private.h). */
+#include "driver_top.h"
+#include "min_max.h"
+
+struct driver_serving dgraft_driver_serving(const struct dgraft_driver *driver)
+{
+    if (!driver->base.leads) {
+        return (struct driver_serving){.term = 0};
+    }
+
+    const struct driver_leadership leadership = dgraft_driver_leadership(driver);
+    return (struct driver_serving){.term = leadership.is_behind ? 0 : leadership.own_term,
+                                   .has_room = dgraft_log_room_bytes(&driver->log) != 0,
+                                   .log_time_ns = dgraft_log_time_now_ns(&driver->log)};
+}
+
+void dgraft_driver_heard_times(const struct dgraft_driver *driver, uint64_t earliest_ns,
+                               uint64_t times_ns[DGRAFT_NODE_ID_MAX + 1])
+{
+    const uint64_t now_ns = dgraft_log_time_now_ns(&driver->log);
+    struct dgraft_core_status core;
+    dgraft_core_status(driver->core, &core);
+
+    for (unsigned id = 0; id <= DGRAFT_NODE_ID_MAX; id++) {
+        times_ns[id] = earliest_ns;
+    }
+    for (uint32_t i = 0; i < core.peer_count; i++) {
+        const dgraft_time_ns silence_ns = dgraft_sub_or_zero(driver->base.now_ns, core.peers[i].heard_at_ns);
+        if (core.peers[i].heard_at_ns != 0) {
+            times_ns[core.peers[i].id] = dgraft_max(earliest_ns, dgraft_sub_or_zero(now_ns, silence_ns));
+        }
+    }
+    times_ns[core.self] = now_ns;
+}
+
+enum dgraft_status dgraft_driver_propose_until(struct dgraft_driver *driver, struct dgraft_proposal *proposal,
+                                               uint64_t latest_ns)
+{
+    return dgraft_proposals_submit_until(&driver->requests, proposal, latest_ns);
+}

@@ -1,0 +1,52 @@
+/* Submits the commands that the program's `next_due` asks for. Nothing is stored: each leader asks again.
+ *
+ * Such a command ends leases, so it must not outlive the facts on which it was decided. It goes only to this member's
+ * own log, and only in the term in which it was asked for, and before a stall. It is never forwarded or retried.
+ *
+ * These functions run one at a time, as parts of the replica's `collect`, `deliver` and `due_in_ns`. */
+#ifndef REPLICA_DUE_H
+#define REPLICA_DUE_H
+
+#include "driver_private.h"
+#include "replica_state.h"
+
+#define REPLICA_DUE_ROOM 2048u
+_Static_assert(sizeof(struct dgraft_replica_due) <= REPLICA_DUE_ROOM, "older libraries give `next_due` no more");
+
+/* All zero at the beginning. */
+struct due_timer {
+    /* As of the last collection. */
+    dgraft_term term; /* in which this member serves; 0: it does not, and the rest of this paragraph is void */
+    dgraft_time_ns collected_at_ns;
+    uint64_t log_time_ns;
+    uint64_t served_at_ns;     /* the last log time at which nothing held commands up */
+    uint64_t serving_since_ns; /* a log time, too */
+    dgraft_index applied;
+    bool must_ask; /* `due` has the facts for `next_due` */
+
+    /* The last call of `next_due`. */
+    dgraft_time_ns asked_at_ns;
+    uint64_t due_at_ns; /* the log time that it has returned; NEVER once that has come */
+    bool is_outdated;   /* the state or the facts have changed since */
+    unsigned in_a_row;  /* how many calls have had a due command */
+    bool was_too_large; /* its command, which was logged */
+
+    bool is_proposed;
+    struct dgraft_proposal proposal;
+    struct iovec piece;
+    union {
+        struct dgraft_replica_due due;
+        unsigned char due_room[REPLICA_DUE_ROOM]; /* a newer program reads zeros from the fields that it lacks */
+    };
+};
+
+/* Returns whether dgraft_due_ask has work. Only for a program with `next_due`. */
+bool dgraft_due_collect(struct dgraft_replica *replica, struct dgraft_driver *driver);
+
+/* Calls `next_due`, and proposes its command if that is due. Only while `must_ask` is set. */
+void dgraft_due_ask(struct dgraft_replica *replica);
+
+/* Returns when the next collection is needed, by the replica's clock; UINT64_MAX: not at all. */
+dgraft_time_ns dgraft_due_wake_at(const struct due_timer *timer);
+
+#endif
