@@ -6,6 +6,7 @@ The others have other hash seeds. They replay these calls, from the beginning an
 import ctypes
 import faulthandler
 import io
+import itertools
 import mmap
 import os
 import pickle
@@ -64,10 +65,17 @@ class Journal:
 _runs = mmap.mmap(-1, 1)  # counts the forked processes, which share it
 
 
-def take_addresses(count: int) -> list[object]:
-    """Returns so many objects of each small size and each kind that Python recycles. While they live, the next objects
-    get other addresses than in a process with another count."""
-    return [(bytes(16 * size), (None,) * size, [], {}, size / 3, object()) for size in range(64) for _ in range(count)]
+def take_addresses(count: int) -> Iterator[None]:
+    """Takes so many objects of each small size and each kind that Python recycles, and then yields. While the generator
+    lives, the next objects get other addresses than in a process with another count.
+
+    A function that returned would free its own temporary objects. Those come first, so their addresses are the same for
+    every count, and Python gives them out next."""
+    taken: list[object] = []
+    for size in itertools.cycle(range(64)):
+        taken.append((bytes(16 * size), (None,) * size, [], {}, size / 3, object()))
+        if len(taken) == 64 * count:
+            yield
 
 
 @contextmanager
@@ -94,7 +102,9 @@ class Recorder(Machine):
             self.process = os.getpid()
             random.seed()
             _runs[0] = _runs[0] % 32 + 1
-            self.ballast += [command, take_addresses(_runs[0])]
+            addresses = take_addresses(1 + _runs[0])
+            next(addresses)
+            self.ballast += [command, addresses]
         with collected_events() as events:
             result, found = super().apply(command), context()
         self.index = found.index
