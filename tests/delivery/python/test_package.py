@@ -44,7 +44,7 @@ class Package(Case):
                         facts[f'sizeof(({struct} *)0)->{field}'] = place.size
                     if name == 'Member':
                         facts[f'sizeof({struct})'] = ctypes.sizeof(value)
-                    elif module is _replica_h:
+                    elif module is _replica_h and name != 'Due':  # the library owns that one
                         offset = module.SIZED.index(value) * ctypes.sizeof(ctypes.c_size_t)
                         facts[f'offsetof(struct dgraft_replica_sizes, {c_name})'] = offset
         for finding in dgraft.Finding:

@@ -25,6 +25,7 @@ have it on disk; from then on it is never lost and never done twice. An exceptio
     Replica   a member: commands, reads, status and administration; blocking, with futures, or for asyncio
     Caller    commands and queries from a process that is not a member; see Accepting and Queryable
     publish   events from `apply`, which a Caller follows
+    Due       timers: the method `next_due` lets the leader submit a command when it is due
     check     finds bugs that would make members diverge, for your unit tests
     Client    a client for raftd, the key-value server that comes with dgraft
 
@@ -38,6 +39,7 @@ for sys.getswitchinterval(), 5 ms: move such work to another process.
 from ._caller import Caller, Result
 from ._check import Command, Finding, Report, check
 from ._disk import Clearable, Durable, Freezable, Streaming, View
+from ._due import Due
 from ._errors import Cause, Error, Gap, GivenUp, NotDone, NotStored, NotYet, OpenError, Refused, ResultLost
 from ._errors import SaveLater, StateLost, Unknown
 from ._events import Change, Cursor, Event, Page
@@ -49,7 +51,7 @@ from ._replica import Replica
 from ._status import Member, Status
 
 __all__ = ['Accepting', 'AsyncFeed', 'Caller', 'Cause', 'Change', 'Clearable', 'Client', 'Command', 'Context', 'Cursor',
-           'Durable', 'Error', 'Event', 'Feed', 'Finding', 'Freezable', 'Gap', 'GivenUp', 'Member', 'NotDone',
+           'Due', 'Durable', 'Error', 'Event', 'Feed', 'Finding', 'Freezable', 'Gap', 'GivenUp', 'Member', 'NotDone',
            'NotStored', 'NotYet', 'OpenError', 'Page', 'Queryable', 'Refused', 'Replica', 'Report', 'Result',
            'ResultLost', 'SaveLater', 'State', 'StateLost', 'Status', 'Streaming', 'Unknown', 'View', 'check',
            'context', 'note_size', 'publish', 'save_version']

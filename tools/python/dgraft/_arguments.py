@@ -92,12 +92,12 @@ def check_takes_one(name: str, function: Any, argument: str) -> None:
         pass
 
 
-def has_plain_method(value: object, name: str) -> bool:
-    """Returns whether the object's class has such a method, which can be called without an argument."""
+def has_plain_method(value: object, name: str, arguments: int = 0) -> bool:
+    """Returns whether the object's class has such a method, which can be called with so many arguments."""
     if not callable(getattr(type(value), name, None)):
         return False
     try:
-        inspect.signature(getattr(value, name), follow_wrapped=False).bind()
+        inspect.signature(getattr(value, name), follow_wrapped=False).bind(*[None] * arguments)
     except TypeError:
         return False
     except ValueError:  # some built-in functions have no signature

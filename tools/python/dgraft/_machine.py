@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, BinaryIO, NoReturn, Protocol
 
+from . import _due
 from . import _replica_h as c
 from ._arguments import Bytes, as_bytes, check_function, check_takes_one, has_plain_method, unsigned
 from ._disk import Clearable, Durable, Freezable, Streaming, View
@@ -40,7 +41,7 @@ class State(Protocol):
     """What a Replica needs of your object. The class need not inherit from this one.
 
     The replica's threads call these methods and your reads one at a time, so the object needs no lock. Use it only
-    through Replica.read while the replica is open. Two more members are optional:
+    through Replica.read while the replica is open. Three more members are optional:
 
         version: int    the newest version of your commands that this class understands; see Replica.upgrade
 
@@ -48,6 +49,10 @@ class State(Protocol):
                         a hash of the state, of which 64 bits are used. Members compare it, and report a difference
                         in the log and the status. Use hashlib: hash() differs between processes, and a CRC misses
                         changes to data that ends with its own CRC. An exception is logged, and counts as no digest
+
+        def next_due(self, due: Due) -> tuple[int, bytes] | None:
+                        the log time at which the leader should submit a command, and that command, of up to 64 bytes;
+                        see Due. An exception is logged once, and the method runs again within a second
 
     For a state that is large or on a disk, inherit from Durable, Freezable, Streaming or Clearable. To serve
     processes that are not members, inherit from Accepting and Queryable.
@@ -163,12 +168,16 @@ class Machine:
         self.version = unsigned('version', getattr(state, 'version', 0))
         self.tells_if_empty = isinstance(state, Durable) and has_plain_method(state, 'is_empty')
         self.rolls_back = isinstance(state, Durable) and has_plain_method(state, 'roll_back')
+        self.has_timers = has_plain_method(state, 'next_due', 1)
+        if hasattr(state, 'next_due') and not self.has_timers:  # it may have another purpose
+            log.warning('%s.next_due is never called: for timers, define it as `def next_due(self, due)`',
+                        type(state).__name__)
         self.leader_changed = leader_changed
         self.load_error: BaseException | None = None  # if set, the state may be half loaded
         self.digest_fails = False
         self.view: View | None = None  # from `freeze` until `save`
         self.reason = ctypes.create_string_buffer(c.WHY_BYTES)  # the library copies it after `accept` has returned
-        self.logged: set[tuple[str, type]] = set()  # the exceptions of `accept` and `query`
+        self.logged: set[tuple[str, type]] = set()  # the exceptions of `accept`, `query` and `next_due`
 
     def apply(self, command: bytes) -> bytes:
         returned = self.state.apply(command)
@@ -242,6 +251,8 @@ class Machine:
             options.accept = _ACCEPT
         if isinstance(self.state, Queryable):
             options.query = _QUERY
+        if self.has_timers:
+            options.next_due = _NEXT_DUE
         options.version = self.version
         if callable(getattr(self.state, 'digest', None)):
             options.digest = _DIGEST
@@ -332,7 +343,7 @@ def _report(text: str) -> None:
 
 
 def _report_once(machine: Machine, text: str, error: BaseException) -> None:
-    """Callers can cause an exception as often as they like, and must not flood the log."""
+    """Callers and timers can cause an exception again and again, and must not flood the log."""
     if (text, type(error)) not in machine.logged:
         machine.logged.add((text, type(error)))
         _report(f'{text}; further exceptions of this type are not logged')
@@ -370,6 +381,18 @@ def _query(key: int, question: int | None, size: int) -> None:
     except BaseException as error:
         c.refuse(b"`query` has raised an exception: see the leader's log")
         _report_once(machine, 'query failed, so the caller gets no answer', error)
+
+
+def _next_due(key: int, address: int) -> int:
+    machine, due = _machines[key], c.Due.from_address(address)
+    try:
+        enter_callback()
+        return _due.ask(machine.state, due)
+    except StateLost as error:
+        report_lost(error)
+    except BaseException as error:
+        _report_once(machine, 'next_due failed, so no command is submitted', error)
+    return _due.retry_time_ns(due)
 
 
 def _commit(key: int, bookmark: int) -> None:
@@ -522,6 +545,7 @@ def _leader_changed(key: int, replica: int, leader: int) -> None:
 _APPLY = immortal(c.Apply(_apply))
 _ACCEPT = immortal(c.Accept(_accept))
 _QUERY = immortal(c.Query(_query))
+_NEXT_DUE = immortal(c.NextDue(_next_due))
 _SAVE = immortal(c.Save(_save))
 _LOAD = immortal(c.Load(_load))
 _LOAD_FROM = immortal(c.LoadFrom(_load_from))
