@@ -6,11 +6,13 @@
  *     command   add ID TEXT      queues a job, unless one of the last 1,024 has this id
  *               finish ID        marks the job as finished
  *               renew WORKER MS  registers a worker, or renews its lease, for MS milliseconds
+ *               expire leases    ends the leases that are overdue; only the leader submits this
  *     query     job WORKER       waits until the worker has a job, and answers "ID TEXT"
  *               finished ID      waits until the job is finished
  *
  * `apply` assigns the jobs, so a new one wakes one worker. When a worker's lease ends, its job goes to another. That
- * worker may only have been slow, so a job is done at least once, and perhaps more often.
+ * worker may only have been slow, so a job is done at least once, and perhaps more often. After an outage of the cluster,
+ * the workers have three seconds to renew their leases.
  *
  * Each command names its job or worker, so a caller that has crashed can simply submit it again. */
 #include <dgraft/replica.h>
@@ -21,6 +23,7 @@
 #include <unistd.h>
 
 enum { JOBS_MAX = 1024, WORKERS_MAX = 128, NAME_BYTES = 32, TEXT_BYTES = 96, LEASE_MS_MAX = 3600000 };
+#define GRACE_NS UINT64_C(3000000000)
 enum stage { UNUSED, QUEUED, ASSIGNED, FINISHED };
 
 struct job {
@@ -138,7 +141,8 @@ static const char *renew_lease(struct queue *queue, const struct request *reques
     return "ok";
 }
 
-static void end_leases(struct queue *queue, uint64_t now_ns)
+/* Only `expire` calls this. If every command did, the first renewal after an outage would end all other leases. */
+static const char *end_leases(struct queue *queue, uint64_t now_ns)
 {
     for (struct worker *worker = queue->workers; worker < queue->workers + WORKERS_MAX; worker++) {
         if (worker->expires_ns > now_ns) {
@@ -149,6 +153,22 @@ static void end_leases(struct queue *queue, uint64_t now_ns)
         }
         memset(worker, 0, sizeof *worker);
     }
+    return "ok";
+}
+
+/* The leader submits the command when the returned time has come. */
+static uint64_t next_due(void *state, struct dgraft_replica_due *due)
+{
+    const struct queue *queue = state;
+    uint64_t first_ns = DGRAFT_REPLICA_NEVER;
+    for (const struct worker *worker = queue->workers; worker < queue->workers + WORKERS_MAX; worker++) {
+        if (worker->name[0] != 0 && worker->expires_ns < first_ns) {
+            first_ns = worker->expires_ns;
+        }
+    }
+    const uint64_t grace_ends_ns = due->serving_since_ns + GRACE_NS;
+    due->size = (size_t)sprintf(due->command, "expire leases");
+    return first_ns > grace_ends_ns ? first_ns : grace_ends_ns;
 }
 
 /* Gives the oldest queued jobs to the idle workers. */
@@ -198,8 +218,9 @@ static size_t apply(void *state, const void *command, size_t size, void *result)
         outcome = finish_job(state, request.name);
     } else if (strcmp(request.verb, "renew") == 0) {
         outcome = renew_lease(state, &request, context.time_ns);
+    } else if (strcmp(request.verb, "expire") == 0) {
+        outcome = end_leases(state, context.time_ns);
     }
-    end_leases(state, context.time_ns); /* time passes only with commands, so idle workers renew, too */
     assign_jobs(state);
     return (size_t)sprintf(result, "%s", outcome);
 }
@@ -262,6 +283,7 @@ int main(int argc, char **argv)
                                                    .state = &queue,
                                                    .accept = accept_command,
                                                    .apply = apply,
+                                                   .next_due = next_due,
                                                    .query = query,
                                                    .save = save,
                                                    .load = load};

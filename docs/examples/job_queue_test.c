@@ -23,6 +23,7 @@ static void start(struct dgraft_test *test, unsigned id, struct dgraft_replica_o
     *options = (struct dgraft_replica_options){.state = calloc(1, sizeof(struct queue)),
                                                .accept = accept_command,
                                                .apply = apply,
+                                               .next_due = next_due,
                                                .query = query,
                                                .save = save,
                                                .load = load};
@@ -47,7 +48,7 @@ static void pass_job_on(struct dgraft_test *test)
 {
     struct dgraft_caller *caller = dgraft_test_caller(test, 120000);
     submit(caller, "renew ann 10000");
-    submit(caller, "renew bob 60000");
+    submit(caller, "renew bob 600000");
     bob_has_job = false;
     dgraft_test_spawn(test, wait_as_bob, caller);
 
@@ -60,9 +61,8 @@ static void pass_job_on(struct dgraft_test *test)
     dgraft_test_sleep(test, 1000);
     expect(!bob_has_job, "Bob has the job during Ann's lease");
 
-    /* Random faults. The next command ends Ann's lease. */
+    /* Random faults. Ann's lease ends during them, or soon after. */
     dgraft_test_shake(test, 10000);
-    submit(caller, "renew bob 60000");
     const char *wrong = dgraft_test_settle(test); /* this waits for Bob */
     expect(wrong == NULL, wrong);
 }

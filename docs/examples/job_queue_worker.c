@@ -2,7 +2,7 @@
  *
  *     ./job_queue_worker NAME LEASE_MS 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 [KEY_FILE]
  *
- * Choose a lease that outlasts a change of leader, such as 10000. */
+ * The lease is how long a dead worker keeps its job, such as 10000. It need not outlast an outage of the cluster. */
 #include <dgraft/caller.h>
 
 #include <pthread.h>
@@ -35,8 +35,7 @@ static char *insist(enum dgraft_caller_kind kind, const char *text)
     }
 }
 
-/* Renews the lease during long jobs, and also while this worker is idle, because dead workers' leases expire only when
- * some command is applied. */
+/* Renews the lease during long jobs, and also while this worker is idle, because only a worker with a lease gets a job. */
 static void *keep_lease(void *unused)
 {
     char command[128];
