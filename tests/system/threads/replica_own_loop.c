@@ -452,6 +452,42 @@ static void without_the_option_there_is_no_descriptor(void)
     close_program(&first);
 }
 
+/* The command is the log time at which it was asked for. */
+static uint64_t ask_for_three_commands(void *state, struct dgraft_replica_due *due)
+{
+    const struct program *program = enter(state, "next_due");
+    static bool has_slept;
+    if (!has_slept) {
+        has_slept = true;
+        (void)poll(NULL, 0, 1100);
+    }
+    due->size = sizeof due->heard_ns[1];
+    memcpy(due->command, &due->heard_ns[1], due->size);
+    return program->count < 3 ? 0 : DGRAFT_REPLICA_NEVER;
+}
+
+static size_t apply_if_fresh(void *state, const void *command, size_t size, void *result)
+{
+    struct dgraft_replica_context context;
+    uint64_t asked_at_ns;
+    memcpy(&asked_at_ns, command, sizeof asked_at_ns);
+    CHECK(dgraft_replica_get_context(&context) && context.time_ns <= asked_at_ns + 1000000000,
+          "a command from before a stall has a time from after it");
+    return apply(state, command, size, result);
+}
+
+static void a_due_command_does_not_outlast_a_busy_loop(void)
+{
+    prepare(&first, "due");
+    first.options.next_due = ask_for_three_commands;
+    first.options.apply = apply_if_fresh;
+    open_program(&first);
+    while (first.count < 3) {
+        dispatch(&first);
+    }
+    close_program(&first);
+}
+
 int main(void)
 {
     temp_directory_make(base);
@@ -466,6 +502,7 @@ int main(void)
     a_loop_that_does_not_dispatch_is_named();
     a_rebuild_leaves_no_transaction_open();
     callbacks_of_two_replicas_never_nest();
+    a_due_command_does_not_outlast_a_busy_loop();
     without_the_option_there_is_no_descriptor();
     temp_directory_remove(base);
     return 0;
