@@ -6,7 +6,6 @@ The others have other hash seeds. They replay these calls, from the beginning an
 import ctypes
 import faulthandler
 import io
-import itertools
 import mmap
 import os
 import pickle
@@ -30,6 +29,9 @@ from ._library import sentence
 from ._machine import Machine, State, context, current
 
 MAIN_NAME = '__dgraft_main__'
+# Python frees some old objects when code first runs, and gives their addresses out next, in every process alike. So
+# addresses are taken before several commands.
+MOVED_COMMANDS = 3
 WRONG_BOOKMARK = b'?' * c.BOOKMARK_BYTES  # stands for one of another length
 
 
@@ -65,17 +67,10 @@ class Journal:
 _runs = mmap.mmap(-1, 1)  # counts the forked processes, which share it
 
 
-def take_addresses(count: int) -> Iterator[None]:
-    """Takes so many objects of each small size and each kind that Python recycles, and then yields. While the generator
-    lives, the next objects get other addresses than in a process with another count.
-
-    A function that returned would free its own temporary objects. Those come first, so their addresses are the same for
-    every count, and Python gives them out next."""
-    taken: list[object] = []
-    for size in itertools.cycle(range(64)):
-        taken.append((bytes(16 * size), (None,) * size, [], {}, size / 3, object()))
-        if len(taken) == 64 * count:
-            yield
+def take_addresses(count: int) -> list[object]:
+    """Returns so many objects of each small size and each kind that Python recycles. While they live, the next objects
+    get other addresses than in a process with another count."""
+    return [(bytes(8 * size), (None,) * size, [], {}, size / 3, object()) for size in range(64) for _ in range(count)]
 
 
 @contextmanager
@@ -95,6 +90,7 @@ class Recorder(Machine):
         self.calls, self.saves = Journal(folder / 'calls'), Journal(folder / 'saves')
         self.index = 0
         self.process = 0
+        self.moves_left = 0
         self.ballast: list[object] = []
 
     def apply(self, command: bytes) -> bytes:
@@ -102,9 +98,10 @@ class Recorder(Machine):
             self.process = os.getpid()
             random.seed()
             _runs[0] = _runs[0] % 32 + 1
-            addresses = take_addresses(1 + _runs[0])
-            next(addresses)
-            self.ballast += [command, addresses]
+            self.moves_left = MOVED_COMMANDS
+        if self.moves_left > 0:
+            self.moves_left -= 1
+            self.ballast += [command, take_addresses(_runs[0])]
         with collected_events() as events:
             result, found = super().apply(command), context()
         self.index = found.index
