@@ -24,9 +24,10 @@
 
 /* What a command's standard output is for. */
 enum output {
-    PRINTS,  /* it is all that the command does: it ends as soon as nobody reads */
-    RESULTS, /* the same, but ending at once would leave something incomplete */
-    CONFIRMS /* it confirms something that is done, also if the output is lost */
+    PRINTS,   /* it is all that the command does: it ends as soon as nobody reads */
+    RESULTS,  /* the same, but ending at once would leave something incomplete */
+    CONFIRMS, /* it confirms something that is done, also if the output is lost */
+    PASSES    /* it belongs to another program, which inherits SIGPIPE as raftctl has found it */
 };
 
 enum group { KEYS, CALLS, CLUSTER, BACKUPS, FILES, DEVELOPERS, GROUPS };
@@ -57,6 +58,7 @@ static const struct command commands[] = {
     {"watch", "follow the changes of keys, or a program's events", command_watch, &command_watch_argp, PRINTS, KEYS},
     {"delete", "remove a key", command_delete, &command_delete_argp, CONFIRMS, KEYS},
     {"load", "store files, or import keys and values", command_load, &command_load_argp, CONFIRMS, KEYS},
+    {"lock", "run a command on one machine at a time", command_lock, &command_lock_argp, PASSES, KEYS},
 
     {"submit", "submit a command, and print its result", command_submit, &command_submit_argp, CONFIRMS, CALLS},
     {"query", "send a query, and print the answer", command_query, &command_query_argp, PRINTS, CALLS},
@@ -210,7 +212,9 @@ static int run(const struct command *command, int argc, char **argv, int at)
     (void)snprintf(title, sizeof(title), "raftctl %s", command->name);
     memmove(argv + 2, argv + 1, (size_t)(at - 1) * sizeof(*argv));
     argv[1] = title;
-    (void)signal(SIGPIPE, command->output == PRINTS ? SIG_DFL : SIG_IGN);
+    if (command->output != PASSES) {
+        (void)signal(SIGPIPE, command->output == PRINTS ? SIG_DFL : SIG_IGN);
+    }
     return finish(command->run(argc - 1, argv + 1), command->output);
 }
 

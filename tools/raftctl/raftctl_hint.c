@@ -14,6 +14,7 @@ static const struct {
     {"`list`", {"ls", "scan"}},
     {"`list` or `key`", {"keys"}},
     {"`delete`", {"del", "rm", "unset", "erase"}},
+    {"`lock`", {"flock", "mutex", "exec"}},
     {"`list --json` or `backup`", {"export", "dump"}},
     {"`load --json`", {"import"}},
     {"`backup` or `snapshot`", {"save"}},

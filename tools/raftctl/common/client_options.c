@@ -26,7 +26,8 @@ static const struct argp_option options[] = {
      "(default: $DGRAFT_KEY)",
      1},
     {"timeout", 't', "SECONDS", 0,
-     "Give up after this long, such as 5, 300ms or 2h (default: 10s; 1s for `status` and `serve`)", 1},
+     "Give up after this long, such as 5, 300ms or 2h (default: 10s; 1s for `status` and `serve`; never for `lock`)",
+     1},
     {0},
 };
 

@@ -1,6 +1,6 @@
 /* The subcommands of raftctl. Each gets its own arguments (argv[0] is "raftctl NAME", for messages) and returns the
  * exit code: 0 done and healthy, 1 refused, damaged or unreachable, 2 misuse, 3 a condition has failed. `submit`
- * has further codes. */
+ * and `lock` have further codes. */
 #ifndef RAFTCTL_COMMANDS_H
 #define RAFTCTL_COMMANDS_H
 
@@ -17,6 +17,7 @@ int command_list(int argc, char **argv);
 int command_watch(int argc, char **argv);
 int command_delete(int argc, char **argv);
 int command_load(int argc, char **argv);
+int command_lock(int argc, char **argv);
 int command_submit(int argc, char **argv);
 int command_query(int argc, char **argv);
 int command_status(int argc, char **argv);
@@ -43,6 +44,7 @@ extern const struct argp command_list_argp;
 extern const struct argp command_watch_argp;
 extern const struct argp command_delete_argp;
 extern const struct argp command_load_argp;
+extern const struct argp command_lock_argp;
 extern const struct argp command_submit_argp;
 extern const struct argp command_query_argp;
 extern const struct argp command_status_argp;
