@@ -137,6 +137,13 @@ static bool follow_key(struct lock_store *store, uint64_t until_ns)
 
 void lock_store_await_change(struct lock_store *store, uint64_t until_ns)
 {
+    /* A client's first change waits for a session. This one changes nothing, and takes that wait out of the hand-over. */
+    if (!store->has_waited) {
+        const struct lock_value empty = {.size = 0};
+        uint64_t index = 0;
+        store->has_waited = true;
+        (void)lock_store_swap(store, &empty, &empty, &index, until_ns);
+    }
     if (!store->lacks_events && follow_key(store, until_ns)) {
         return;
     }

@@ -30,6 +30,7 @@ struct lock_store {
     void *context;
 
     struct dgraft_feed_cursor cursor;
+    bool has_waited;
     bool lacks_events;          /* a member of 0.9.0 has declined a watch */
     char why[CLIENT_WHY_BYTES]; /* of the last call that was SILENT or REFUSED */
 };
