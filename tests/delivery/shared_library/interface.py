@@ -16,10 +16,10 @@ from xml.etree.ElementTree import Element, fromstring
 STORED = Path(__file__).with_name("interface.txt")
 HEADERS = ("replica.h", "replica_abi.h", "replica_async.h", "replica_disk.h", "replica_operations.h",
            "replica_restore.h", "replica_testing.h", "kv.h", "caller.h", "feed.h")
-# The library never translates these: one is an array in the middle of the status, and the other is the table itself.
-NOT_SIZED = ("dgraft_replica_member", "dgraft_replica_sizes")
+# The library never translates these: an array in the middle of the status, the table itself, and two that it owns.
+NOT_SIZED = ("dgraft_replica_member", "dgraft_replica_sizes", "dgraft_replica_due", "dgraft_feed_event")
 # caller.h passes no sizes. A new option needs a function dgraft_caller_open_sized first.
-FIXED = ("dgraft_caller_options",)
+FIXED = ("dgraft_caller_options", "dgraft_feed_cursor")
 # The library looks for bytes that are not 0 in the fields that it lacks, so these must not get new padding.
 INPUTS = tuple(f"dgraft_replica_{name}" for name in ("options", "call", "source", "command", "check_options"))
 
