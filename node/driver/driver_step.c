@@ -88,12 +88,7 @@ static void step_once(struct dgraft_driver *driver, struct dgraft_event *event, 
     }
 }
 
-void dgraft_driver_step(struct dgraft_driver *driver, struct dgraft_event *event)
-{
-    dgraft_driver_step_frame(driver, event, NULL);
-}
-
-void dgraft_driver_step_frame(struct dgraft_driver *driver, struct dgraft_event *event,
+static void step_with_answers(struct dgraft_driver *driver, struct dgraft_event *event,
                               const struct driver_frame *frame)
 {
     step_once(driver, event, frame);
@@ -102,5 +97,36 @@ void dgraft_driver_step_frame(struct dgraft_driver *driver, struct dgraft_event 
         driver->events.answers_first = (driver->events.answers_first + 1) % DRIVER_ANSWERS_MAX;
         driver->events.answers_count--;
         step_once(driver, &answer, frame);
+    }
+}
+
+/* This cannot wait for the turn's other proposals. Once the no-op is committed, the core may append a membership, and
+ * the cluster would no longer count as new. */
+static void step_first_upgrade(struct dgraft_driver *driver)
+{
+    struct proposal_round round = {.left = 1,
+                                   .budget = DGRAFT_SESSION_BYTES,
+                                   .recorded = driver->recorder.flight != NULL,
+                                   .applied = driver->applier.applied,
+                                   .sessions = &driver->applier.sessions};
+    struct dgraft_event event;
+    if (dgraft_upgrades_queue_first(&driver->requests) &&
+        dgraft_proposals_next_event(&driver->requests, &round, &event)) {
+        step_with_answers(driver, &event, NULL);
+    }
+}
+
+void dgraft_driver_step(struct dgraft_driver *driver, struct dgraft_event *event)
+{
+    dgraft_driver_step_frame(driver, event, NULL);
+}
+
+void dgraft_driver_step_frame(struct dgraft_driver *driver, struct dgraft_event *event,
+                              const struct driver_frame *frame)
+{
+    const bool led = driver->base.leads;
+    step_with_answers(driver, event, frame);
+    if (!led && driver->base.leads) {
+        step_first_upgrade(driver);
     }
 }

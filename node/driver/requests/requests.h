@@ -104,6 +104,7 @@ struct pending_upgrades {
     dgraft_index last;
     const struct dgraft_proposal *approved; /* it may be appended, in this turn only */
     uint64_t approved_in_turn;
+    struct dgraft_proposal first; /* raises a new cluster to `first_version`; `answered` NULL: it is not in use */
 };
 
 struct requests {
@@ -258,6 +259,9 @@ bool dgraft_proposals_set_verdict(enum session_verdict verdict, const struct ses
 /* Before proposals are stepped: asks the members, and answers or releases the upgrades that wait.
  * `sessions` are those after entry `applied`. */
 void dgraft_upgrades_decide(struct requests *requests, dgraft_index applied, const struct sessions *sessions);
+/* Call it when this node has just been elected. If the cluster is new and is to begin above version 1, puts that
+ * upgrade at the front of the proposals and returns true: step it before any other event. */
+bool dgraft_upgrades_queue_first(struct requests *requests);
 
 /* requests_reads.c */
 

@@ -2,7 +2,10 @@
  * that it understands the version. It waits here for these answers, and then returns to the queue of proposals.
  *
  * Nothing is decided before the leader has applied the log that it had when it began to ask. That log may hold an
- * earlier try of the same upgrade, and it holds an entry of the leader's own term. */
+ * earlier try of the same upgrade, and it holds an entry of the leader's own term.
+ *
+ * A new cluster gets its machine's `first_version` from an ordinary UPGRADE entry, for which no member is asked. It
+ * directly follows the leader's no-op, so every later leader either has it, or finds the cluster still new. */
 #include "min_max.h"
 #include "requests_parts.h"
 
@@ -136,4 +139,49 @@ void dgraft_upgrades_decide(struct requests *requests, dgraft_index applied, con
 
     while (upgrades->asking != NULL && decide_oldest(requests, applied, dgraft_sessions_version(sessions))) {
     }
+}
+
+/* Returns whether the log has only the initial members and the no-ops of leaders. Each term begins with its no-op, so
+ * any other entry has the term of the one before it. A restored cluster has a snapshot. */
+static bool cluster_is_new(const struct requests *requests)
+{
+    struct dgraft_core_status core;
+    dgraft_core_status(requests->base->core, &core);
+    if (core.snapshot.position.index != 0) {
+        return false;
+    }
+
+    for (dgraft_index index = 1; index < core.last.index; index++) {
+        if (dgraft_log_term_at(requests->log, index) == dgraft_log_term_at(requests->log, index + 1)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void first_upgrade_ended(void *context, const struct dgraft_proposal_answer *answer)
+{
+    struct dgraft_proposal *proposal = context;
+    (void)answer; /* if the entry is lost, the next leader appends another */
+    proposal->answered = NULL;
+}
+
+bool dgraft_upgrades_queue_first(struct requests *requests)
+{
+    struct dgraft_proposal *proposal = &requests->upgrades.first;
+    const uint32_t version = requests->base->options.machine.first_version;
+    if (version < 2 || proposal->answered != NULL || !cluster_is_new(requests)) {
+        return false;
+    }
+
+    *proposal = (struct dgraft_proposal){.context = proposal,
+                                         .answered = first_upgrade_ended,
+                                         .kind = DGRAFT_ENTRY_SESSION,
+                                         .made_bytes = DGRAFT_SESSION_BYTES};
+    dgraft_session_entry_encode(&(struct dgraft_session_entry){.act = DGRAFT_SESSION_UPGRADE, .version = version},
+                                proposal->made);
+    dgraft_proposals_count(requests, 1);
+    requests->proposals.total++;
+    approve(requests, proposal);
+    return true;
 }

@@ -174,6 +174,9 @@ struct dgraft_state_machine {
      * on request. NULL: a state that has shrunk causes no early snapshot. */
     uint64_t (*state_bytes)(void *context);
     struct dgraft_feed_ring *feed; /* belongs to replica.h and raftd: leave it NULL */
+    /* The command version that a new cluster begins with, if this node is its first leader. 0 means 1. No member is
+     * asked, so every initial member must understand it. Restored clusters keep their version. */
+    uint32_t first_version;
 };
 
 /* The outcome of a proposal, or of a change of the members. */
@@ -509,10 +512,10 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_driver_session_close(struct dgraft_dri
                                                                struct dgraft_proposal *proposal, dgraft_index session);
 
 /* Proposes to raise the cluster's command version to `version` (2 or more), as dgraft_driver_propose does, but without
- * pieces, tag, session and sequence. A cluster begins with version 1, and its version never falls. The result is
- * COMMITTED if the cluster has this version or a later one. It is REFUSED with INVALID unless every member reports,
- * after the request, that it understands the version: `versions` in the status then shows which member has not. Later
- * proposals do not wait for these reports. After the upgrade, a node whose state machine is older halts. */
+ * pieces, tag, session and sequence. A cluster's version never falls. The result is COMMITTED if the cluster has this
+ * version or a later one. It is REFUSED with INVALID unless every member reports, after the request, that it
+ * understands the version: `versions` in the status then shows which member has not. Later proposals do not wait for
+ * these reports. After the upgrade, a node whose state machine is older halts. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_driver_upgrade(struct dgraft_driver *driver, struct dgraft_proposal *proposal,
                                                          uint32_t version);
 

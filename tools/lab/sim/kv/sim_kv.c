@@ -18,7 +18,8 @@
 #define CHANGE_NS (30 * NS_PER_S) /* for a change of the members, after the faults */
 #define POLL_NS   (50 * NS_PER_MS)
 
-#define STEADY_EVERY 5u /* seeds */
+#define STEADY_EVERY   5u /* seeds */
+#define UPGRADED_EVERY 4u
 
 static uint64_t draw_ms(struct sim_kv *world, uint64_t least, uint64_t most)
 {
@@ -42,6 +43,7 @@ static void draw_world(struct sim_kv *world)
         world->access != SIM_KV_BY_FORWARDING && sim_random_chance(random, SIM_PERCENT(50)) ? 1 : world->seats;
     world->next_id = world->seats + 1;
     world->next_host = SIM_NODES_MAX;
+    world->begins_upgraded = world->run->options.seed % UPGRADED_EVERY == 0;
     world->number = sim_random_next(random) | 1;
     world->store_bytes_max = sim_random_chance(random, SIM_PERCENT(30)) ? sim_random_between(random, 2000, 5000) : 0;
     world->call_every_ns = draw_ms(world, 50, 300);

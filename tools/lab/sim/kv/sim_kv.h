@@ -126,6 +126,7 @@ struct sim_kv {
     uint64_t call_every_ns;           /* of each thread */
     uint64_t block;                   /* as sim_client_draw_block returns it */
     uint64_t answer_delay_ns;         /* datagrams to the clients take so much longer */
+    bool begins_upgraded;             /* the first leader has a `first_version`, as raftd does */
     bool loses_answers;               /* all of them */
     struct dgraft_key server_keys[2]; /* kind 0: none */
     struct dgraft_key key_file;       /* kind 0: it is missing or half written */

@@ -106,6 +106,10 @@ static void apply(void *context, const struct dgraft_applied *entries, size_t co
 {
     struct sim_kv_node *node = context;
     kv_apply(node->store, entries, count);
+    if (node->world->begins_upgraded && count > 0 && entries[0].version != KV_VERSION) {
+        sim_check_fail(&node->world->run->check, "I-KV-OPERATE: node %u of a new cluster applies version %u",
+                       node->slot, entries[0].version);
+    }
     for (size_t i = 0; i < count; i++) {
         sim_kv_check_applied(node, &entries[i]);
     }
@@ -167,6 +171,18 @@ static bool open_program(struct sim_kv_node *node)
     return node->admin != NULL;
 }
 
+/* A cluster that began at version 1 gets today's program once it has data, and must keep its version
+ * (I-KV-OPERATE). */
+static uint32_t first_version_of(const struct sim_kv_node *node)
+{
+    const struct sim_kv *world = node->world;
+    bool has_data = false;
+    for (uint32_t key = 0; key < SIM_KV_KEYS; key++) {
+        has_data = has_data || world->newest[key] != 0;
+    }
+    return world->begins_upgraded || (has_data && node->slot != SIM_KV_STRANGER) ? KV_VERSION : 0;
+}
+
 static enum dgraft_status open_driver(struct sim_kv_node *node, struct dgraft_why *why)
 {
     struct sim_kv *world = node->world;
@@ -192,6 +208,7 @@ static enum dgraft_status open_driver(struct sim_kv_node *node, struct dgraft_wh
     if (world->watch != NULL) {
         use_whole_store(node, &options);
     }
+    options.machine.first_version = first_version_of(node);
     return dgraft_driver_open(&options, world->now_ns, &node->driver, why);
 }
 

@@ -1,7 +1,7 @@
 /* An operator outside the cluster, who sends the requests of raftctl through the first client (sim_kv.h).
  *
  * I-KV-OPERATE: a change or an upgrade that is DONE was in force, and a node that a transfer names has led. An upgrade
- * that is NOT_DONE never takes effect. */
+ * that is NOT_DONE never takes effect. A cluster that begins with a `first_version` applies every command with it. */
 #include "min_max.h"
 #include "sim_kv.h"
 
@@ -62,7 +62,7 @@ void sim_kv_operator_watch(const struct sim_kv_node *node)
     note_if_committed(operating, &core->membership, core->commit);
     operating->leaders |= core->role == DGRAFT_ROLE_LEADER ? dgraft_node_set_of(core->self) : 0;
     operating->version = dgraft_max32(operating->version, status.version);
-    if (status.version > 1 && !operating->may_upgrade) {
+    if (status.version > 1 && !operating->may_upgrade && !world->begins_upgraded) {
         sim_check_fail(&world->run->check, "I-KV-OPERATE: the version has risen, and every upgrade was refused");
     }
 }

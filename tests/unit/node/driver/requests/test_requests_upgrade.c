@@ -1,5 +1,6 @@
 /* The version of a cluster's commands rises only if every member has it, and stops members that are too old. */
 #include "driver_rig.h"
+#include "restore_state.h"
 
 #include <criterion/criterion.h>
 
@@ -200,4 +201,123 @@ Test(versions, a_member_that_is_too_old_takes_no_snapshot_and_does_not_start_fro
     assert_third_is_too_old_and_catches_up_when_it_is_not();
     cr_assert(rig_installed(&cluster, 3));
     cr_assert_eq(start_third(1), DGRAFT_STATUS_TOO_NEW);
+}
+
+static void set_first_version(uint32_t version)
+{
+    for (dgraft_node_id id = 1; id <= cluster.count; id++) {
+        cluster.nodes[id].options.machine.apply = apply;
+        cluster.nodes[id].options.machine.version = 3;
+        cluster.nodes[id].options.machine.first_version = version;
+    }
+}
+
+static void assert_next_command_has_version(uint32_t version)
+{
+    rig_commit(&cluster, 1);
+    cr_assert(rig_settled(&cluster, 5000));
+    for (dgraft_node_id id = 1; id <= cluster.count; id++) {
+        cr_assert(cluster.nodes[id].driver == NULL || applied_version[id] == version);
+    }
+}
+
+static void restart_with_first_version(uint32_t version)
+{
+    for (dgraft_node_id id = 1; id <= cluster.count; id++) {
+        rig_kill(&cluster, id, NULL, NULL);
+    }
+    set_first_version(version);
+    rig_start_all(&cluster);
+}
+
+Test(versions, begin_at_the_first_version_although_a_member_is_down)
+{
+    struct dgraft_why why;
+    rig_open(&cluster, RIG_NODES, 0, 2, 1000);
+    cluster.have_met = true;
+    set_first_version(2);
+    cr_assert_eq(rig_start(&cluster, 1, &why), DGRAFT_OK);
+    cr_assert_eq(rig_start(&cluster, 2, &why), DGRAFT_OK);
+    assert_next_command_has_version(2);
+}
+
+/* Isolates the first leader once the network has carried *datagrams_left datagrams since its election. */
+static void cut_first_leader(void *datagrams_left, const struct dgraft_address *from, const struct dgraft_address *to,
+                             const uint8_t *bytes, size_t size)
+{
+    uint32_t *left = datagrams_left;
+    (void)from, (void)to, (void)bytes, (void)size;
+    for (dgraft_node_id id = 1; id <= cluster.count && cluster.cut == 0; id++) {
+        if (cluster.nodes[id].driver != NULL && cluster.nodes[id].driver->base.leads && (*left)-- == 0) {
+            cluster.cut = dgraft_node_set_of(id);
+        }
+    }
+}
+
+/* Starts a new cluster, and returns its first leader, which was isolated after so many datagrams. */
+static dgraft_node_id start_and_lose_leader(uint32_t datagrams)
+{
+    cluster.overhear = cut_first_leader;
+    cluster.overhears = &datagrams;
+    rig_start_all(&cluster);
+    for (int ms = 0; ms < 5000 && cluster.cut == 0; ms++) {
+        rig_run(&cluster, 1);
+    }
+    cr_assert_neq(cluster.cut, 0);
+    cluster.overhear = NULL;
+    rig_run(&cluster, 20);
+
+    const dgraft_node_id first = dgraft_node_set_first(cluster.cut);
+    cluster.cut = 0;
+    return first;
+}
+
+Test(versions, begin_at_the_first_version_after_a_leader_that_left_only_its_noop)
+{
+    rig_open(&cluster, 2, 0, 2, 1000); /* of two, the one with the longer log is elected */
+    cr_assert_eq(rig_status(&cluster, start_and_lose_leader(0)).core.durable, 2);
+    restart_with_first_version(2);
+    assert_next_command_has_version(2);
+}
+
+Test(versions, begin_at_the_first_version_whenever_the_first_leader_dies)
+{
+    for (uint32_t datagrams = 0; datagrams < 16; datagrams++) {
+        if (datagrams > 0) {
+            rig_close(&cluster);
+        }
+        rig_open(&cluster, RIG_NODES, 0, 2, 1000);
+        cluster.have_met = true;
+        set_first_version(2);
+        rig_kill(&cluster, start_and_lose_leader(datagrams), NULL, NULL);
+        assert_next_command_has_version(2);
+    }
+}
+
+Test(versions, stay_in_a_cluster_that_has_a_command)
+{
+    rig_open(&cluster, 1, 0, 2, 1000);
+    rig_start_all(&cluster);
+    rig_commit(&cluster, 1);
+    restart_with_first_version(2);
+    assert_next_command_has_version(1);
+}
+
+Test(versions, stay_in_a_restored_cluster)
+{
+    rig_open(&cluster, 1, 0, 2, 1000);
+    rig_start_all(&cluster);
+    const struct dgraft_members members = rig_status(&cluster, 1).members;
+    rig_found_again(&cluster, 1);
+
+    struct dgraft_why why;
+    struct node_system system = *dgraft_system_posix();
+    system.fs = memory_fs_seam(cluster.nodes[1].disk);
+    const struct dgraft_restore what = {.machine = &cluster.nodes[1].options.machine};
+    const struct dgraft_log_point at = dgraft_restore_beginning(&what);
+    cr_assert_eq(dgraft_restore_write_state(&system, "node", &members, &what, &at, &why), DGRAFT_OK, "%s", why.text);
+
+    set_first_version(2);
+    rig_start_all(&cluster);
+    assert_next_command_has_version(1);
 }
