@@ -198,11 +198,18 @@ class Nodes(Room):
     def raftctl(self, *arguments, **options):
         return run(self.raftctl_path, *arguments, cwd=self.directory, **options)
 
-    def format(self, count=3, base=7000):
+    def format(self, count=3, base=7000, options=()):
         """Makes the directories of the cluster "demo"."""
         for n in range(1, count + 1):
             self.at[n] = address(n, base)
-            self.raftctl("format", f"n{n}", "--cluster", "demo", "--node", n, "--members", member_list(count, base))
+            self.raftctl("format", f"n{n}", "--cluster", "demo", "--node", n, "--members", member_list(count, base),
+                         *options)
+
+    def format_at_version_1(self, count):
+        """As `format`, for a cluster that lacks compare-and-set until `raftctl upgrade`. It is restored from a
+        directory that never ran, because a restored cluster keeps its version."""
+        self.raftctl("format", "unused", "--cluster", "demo", "--node", 1, "--members", member_list(1))
+        self.format(count, options=("--from", "unused"))
 
     def start(self, n, *arguments, **options):
         self.nodes[n] = self.spawn(f"n{n}", self.raftd_path, f"n{n}", *arguments, **options)

@@ -119,6 +119,18 @@ suspend_processes() {
 pids=()          # of the members that run, by their numbers
 raftd_options='' # of every raftd, beside those that `begin` is given
 
+# format_at_version_1 RAFTCTL NAME COUNT: makes n1 to nCOUNT for an empty cluster that lacks compare-and-set until
+# `raftctl upgrade`. It is restored from a directory that never ran, because a restored cluster keeps its version.
+format_at_version_1() {
+    local member
+    "$1" format "$work/unused" --cluster "$2" --node 1 --members "$(members 1)" >/dev/null || die 'format has failed'
+    for ((member = 1; member <= $3; member++)); do
+        "$1" format "$work/n$member" --cluster "$2" --node $member --members "$(members "$3")" --from "$work/unused" \
+            >/dev/null || die 'format --from has failed'
+    done
+    rm -r "$work/unused"
+}
+
 # launch N COMMAND...: runs a program as member N, and appends its output to nN.out and nN.err. It is killed when the
 # calling shell ends, however that happens.
 launch() {

@@ -34,10 +34,12 @@ agree() {
 try_pair() {
     local node PATH=$2:$PATH programs=([1]="$1" [2]="$1" [3]="$2")
     found 3 "$old" "${options[@]}"
+    patiently raftctl put first value # the cluster is no longer new, so it keeps version 1
     for node in 1 2 3; do
         if [ "${programs[node]}" = "$new" ]; then stop TERM $node && start_version $node "$new" "${options[@]}"; fi
     done
     patiently raftctl transfer 1
+    patiently holds 1 '.versions.cluster == 1'
     patiently raftctl upgrade 2
     agree
 

@@ -44,7 +44,10 @@ metrics() {
     perl -ne '($name) = /^(\w+)\{/ or next; print "label $name $1\n" while /(\w+)="[^"]*"/g' metrics.out
 }
 
-found 1 "$servers"
+# The promised exit codes include that of a condition before `raftctl upgrade`.
+format_at_version_1 "$servers/raftctl" compat 1
+echo value >format.out # a file that is of no use to most commands
+start_version 1 "$servers" --record flight1
 DGRAFT_SERVERS=127.83.0.1:7001 patiently raftctl status # one call waits only a second
 echo 'exit 0 raftctl status'
 DGRAFT_SERVERS=127.83.0.1:7001 exits <<'END'

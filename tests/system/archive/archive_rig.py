@@ -27,6 +27,9 @@ class Site(Nodes):
 
     def found(self, count, *options):
         self.format(count)
+        self.start_all(*options)
+
+    def start_all(self, *options):
         self.client = ["--servers", ",".join(self.at.values())]
         for n in self.at:
             self.start(n, *options)

@@ -82,11 +82,12 @@ class Archive(unittest.TestCase):
 
     def test_an_upgrade_passes_through_it(self):
         site = self.site
-        site.found(1)
+        site.format_at_version_1(1)
+        site.start_all()
         site.start_archiver(*QUICK)
         until("the backup", lambda: any(site.archive.glob("*/snapshot-*")))
         before = site.await_entry(site.put("key", "old"))
-        site.ask("upgrade")
+        self.assertIn("uses version 2 of the commands now", site.ask("upgrade"))
         site.ask("put", "key", "new", "--if-value", "old")
         site.await_entry(site.put("last"))
         site.archiver.stop()

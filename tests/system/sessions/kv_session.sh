@@ -33,7 +33,7 @@ find_leader() {
 }
 
 expect 0 "$raftctl" key new cluster.key
-format_three demo
+format_at_version_1 "$raftctl" demo 3
 for node in 1 2 3; do begin $node; done
 for node in 1 2 3; do ready $node; done
 DGRAFT_SERVERS="$(at 1) $(at 2)"$'\n'"$(at 3)"

@@ -38,10 +38,11 @@ static void apply_entries(void *context, const struct dgraft_applied *entries, s
 
 static int run_node(const char *directory, dgraft_index index)
 {
-    const struct dgraft_node_options options = {.directory = directory,
-                                                .machine = {.context = &index, .apply = apply_entries},
-                                                .sink = {.log = say_at_level},
-                                                .election_timeout_ns = 50000000};
+    const struct dgraft_node_options options = {
+        .directory = directory,
+        .machine = {.context = &index, .apply = apply_entries, .version = 2}, /* as raftd */
+        .sink = {.log = say_at_level},
+        .election_timeout_ns = 50000000};
     struct dgraft_node *node;
     struct dgraft_why why;
     if (dgraft_node_open(&options, &node, &why) != DGRAFT_OK) {

@@ -54,11 +54,12 @@ int main(int argc, char **argv)
     struct dgraft_why why = {.text = "too few arguments"};
     struct dgraft_node *node = NULL;
     struct dgraft_driver_status status = {.poisoned = false};
-    const struct dgraft_node_options options = {.directory = argc > 3 ? argv[1] : NULL,
-                                                .listen = argc > 3 ? argv[2] : NULL,
-                                                .machine = {.apply = apply, .snapshot = save, .restore = load},
-                                                .segment_bytes = 65536,
-                                                .program = argc > 4 ? argv[4] : NULL};
+    const struct dgraft_node_options options = {
+        .directory = argc > 3 ? argv[1] : NULL,
+        .listen = argc > 3 ? argv[2] : NULL,
+        .machine = {.apply = apply, .snapshot = save, .restore = load, .version = 2}, /* as raftd */
+        .segment_bytes = 65536,
+        .program = argc > 4 ? argv[4] : NULL};
     if (argc < 4 || sem_init(&answered, 0, 0) != 0 || dgraft_node_open(&options, &node, &why) != DGRAFT_OK) {
         (void)fprintf(stderr, "%s\n", why.text);
         return 1;
