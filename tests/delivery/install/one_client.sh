@@ -9,7 +9,7 @@ cd "$work"
 
 raftctl format n1 --cluster demo --node 1 --members "$(members 1)"
 raftd=raftd start 1
-patiently raftctl upgrade --servers "$(at 1)"
+patiently raftctl status --servers "$(at 1)"
 for claim in claimed 'already claimed'; do
     "$program" "$(at 1)" >out
     printf '%s\n' 'read hello' "$claim" 'app/greeting = hello' 'app/owner = alice' | diff - out

@@ -5,6 +5,7 @@ import gc
 import os
 import signal
 import threading
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 import dgraft
@@ -17,10 +18,10 @@ SERVER = address(1)
 
 
 class ClientCase(Case):
-    def serve(self, *options: str) -> dgraft.Client:
+    def serve(self, *options: str, make: Callable[[Nodes, int], None] = Nodes.format) -> dgraft.Client:
         self.room = self.enterContext(Nodes(RAFTCTL, RAFTD, '.'))
         self.room.raftctl('key', 'new', 'key')
-        self.room.format(1)
+        make(self.room, 1)
         self.raftd = self.room.start(1, '--key', 'key', '--spares', '0', *options)
         until('raftd', lambda: ' ready on ' in self.raftd.log())
         return self.enterContext(dgraft.Client([SERVER], key_file='key', timeout=PATIENCE))
@@ -31,7 +32,7 @@ class Client(ClientCase):
         return self.room.raftctl(*arguments, '--servers', SERVER, '--key', 'key', '--timeout', PATIENCE)
 
     def test_blocking_calls(self) -> None:
-        client = self.serve()
+        client = self.serve(make=Nodes.format_at_version_1)
         self.assertIsNone(client.get('missing'))
         pairs = {b'a/\0': b'', b'a/large': os.urandom(2**20), 'a/ü'.encode(): b'\0zero'}
         for key, value in {b'b': b'other', **pairs}.items():
@@ -72,9 +73,7 @@ class Client(ClientCase):
             self.assertEqual(await client.keys_async(limit=1), [b'001'])
             self.assertEqual(await client.get_async('001'), b'one')
 
-        client = self.serve()
-        self.ask('upgrade')
-        asyncio.run(run(client))
+        asyncio.run(run(self.serve()))
 
     def test_a_change_without_an_answer_is_unknown(self) -> None:
         self.serve().put('key', 'leader elected')

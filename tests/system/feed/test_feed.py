@@ -87,7 +87,6 @@ class Feed(unittest.TestCase):
     def test_only_changes_that_took_effect_come_and_a_failover_is_no_gap(self):
         site = self.site
         site.found(3, "--leaders", 1)
-        site.ask("upgrade")
         site.put("a/old")
         watcher = Watcher(site, "a/").reach()
         site.put("a/new")

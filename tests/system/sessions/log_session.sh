@@ -49,7 +49,6 @@ for filter in --until=10:01 --since=10:06 --until=1h; do
     [ -s out ] && die "$filter shows entries"
     says err 'no entry matches'
 done
-expect 0 raftctl upgrade
 expect 3 raftctl put config/port 6666 --if-value 1
 until_says ' failed  *IF EQUAL' raftctl log n1 --key config/port --last 1 --since yesterday
 section 'What was the value before'

@@ -104,7 +104,7 @@ says out 'PUT greeting (5 bytes)'
 says out 'PUT large (1048576 bytes)'
 says out 'DELETE gone'
 says out 'OPEN, for 600 s unused'
-says out 'CLOSE 3'
+says out 'CLOSE 4'
 says out 'PUT odd\\x1b\[2Jkey (1 bytes)'
 says out "1=$(at 1)"
 [ -z "$(LC_ALL=C tr -d '\n\040-\176' <out)" ] || die "inspect prints control bytes"
@@ -137,8 +137,8 @@ expect 0 "$raftctl" inspect --json --payload json n1
 says out '"payload":{"command":"put","key":"greeting","value":"hello"}'
 expect 0 "$raftctl" inspect --json --payload hex n1
 says out '"payload":"[0-9a-f]*6772656574696e6768656c6c6f"'
-expect 0 "$raftctl" inspect --from 4 --to 4 n1
-[ "$(grep -c 'PUT' out)" -eq 1 ] || die "--from 4 --to 4 shows not one record"
+expect 0 "$raftctl" inspect --from 5 --to 5 n1
+[ "$(grep -c 'PUT' out)" -eq 1 ] || die "--from 5 --to 5 shows not one record"
 
 stop 1
 [ "$(wc -l <n1.out)" -eq 1 ] || die "more than one line on standard output"

@@ -47,10 +47,22 @@ restored() {
     stop 7
 }
 
+# A new cluster has version 2 from its first command on, and scripts may still ask for it.
 expect 0 "$raftctl" format n1 --cluster demo --node 1 --members "$one"
 start 1
+expect 0 "$raftctl" put a 1 --if-absent
+expect 0 "$raftctl" upgrade
+says out 'nothing to change: the cluster uses version 2'
+stop 1
+rm -r n1
+
+# One that an older program has founded keeps version 1.
+expect 0 "$raftctl" format n1 --cluster demo --node 1 --members "$one"
+start_old 1
 expect 0 "$raftctl" put a 1
 before=$(sed 's/.*entry //' out)
+stop KILL 1
+start 1
 expect 0 "$raftctl" format n2 --node 2 --join "$(at 1)"
 start_old 2
 expect 0 "$raftctl" member add "2=$(at 2)" --learner

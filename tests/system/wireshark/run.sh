@@ -55,7 +55,6 @@ record() {
     "$raftctl" put small value -t 60 >out 2>put.err && head -c 200000 /dev/urandom >large &&
         "$raftctl" put large - -t 60 <large >out 2>put.err && "$raftctl" get small -t 60 >out 2>put.err || die 'put and get'
     if [ "$transport" = udp ]; then
-        patiently "$raftctl" upgrade
         head -c 3000 large | "$raftctl" put burst - -t 60 >out 2>put.err
         "$raftctl" put small other --if-absent -t 60 >out 2>put.err
     fi
