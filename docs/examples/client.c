@@ -1,8 +1,6 @@
 /* A client of raftd: it stores a value and reads it back, claims a key unless it exists, and lists the keys.
  *
- *     ./client 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 [KEY_FILE]
- *
- * The claim is a compare-and-set, so run `raftctl upgrade` once before. */
+ *     ./client 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 [KEY_FILE] */
 #include <dgraft/kv.h>
 
 #include <stdio.h>

@@ -150,7 +150,6 @@ const struct argp command_put_argp = {options,
                                       "Examples:\n"
                                       "  raftctl put greeting hello --servers 127.0.0.1:7001\n"
                                       "  # Only if the key does not exist:\n"
-                                      "  raftctl upgrade --servers 127.0.0.1:7001\n"
                                       "  raftctl put lock mine --if-absent --servers 127.0.0.1:7001",
                                       children,
                                       NULL,

@@ -10,8 +10,8 @@
 
 /* The end of both commands' help. */
 #define STORE_CONDITION_HELP                                                                                           \
-    "If the condition does not hold, nothing is changed, and the exit code is 3. Conditions need version 2 of the "    \
-    "commands: run `raftctl upgrade` once."
+    "If the condition does not hold, nothing is changed, and the exit code is 3. A cluster that began before 0.10.0 "  \
+    "needs `raftctl upgrade` once."
 
 /* Sends a change whose key and value are within their limits, and returns the exit code. After success *index is its
  * entry; otherwise a sentence was printed to stderr. */
