@@ -15,7 +15,6 @@ fault_every=50
 format_three count
 for node in 1 2 3; do start $node; done
 healthy
-! grep -q 'uses version 1' out || expect 0 "$raftctl" upgrade
 
 # A line of `counts` has the number, the fence and the shell. A command that finds the file `victim` hangs in a child.
 echo '0 0 0' >counts
