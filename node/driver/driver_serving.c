@@ -12,6 +12,7 @@ struct driver_serving dgraft_driver_serving(const struct dgraft_driver *driver)
     const struct driver_leadership leadership = dgraft_driver_leadership(driver);
     return (struct driver_serving){.term = leadership.is_behind ? 0 : leadership.own_term,
                                    .has_room = dgraft_log_room_bytes(&driver->log) != 0,
+                                   .last = driver->log.cache.end - 1,
                                    .log_time_ns = dgraft_log_time_now_ns(&driver->log)};
 }
 

@@ -26,16 +26,21 @@ static void begin_term(struct due_timer *timer, const struct driver_serving *ser
     timer->in_a_row = 0;
 }
 
-/* Holders cannot renew during a pause, a long callback, a jump of the clocks, or while the log is full or hangs. The
- * first three leave a gap between collections, and a hanging log keeps the due command under way. */
-static void watch_for_stall(struct due_timer *timer, const struct driver_serving *serving)
+/* Holders cannot renew during a pause, a long callback, a jump of the clocks, or while a disk is full or hangs. The
+ * first three leave a gap between collections. A disk shows as a log without room, or as entries that are not applied.
+ * It is not enough to watch the due command:
+ *   1. The disk hangs, and a renewal for 3 s is appended. Its holder waits for the answer.
+ *   2. After 2.5 s the old deadline comes, and the due command is appended.
+ *   3. After 3.1 s both are applied. The next due command ends the lease before its holder can renew it. */
+static void watch_for_stall(struct due_timer *timer, const struct driver_serving *serving, dgraft_index applied)
 {
     const uint64_t now_ns = serving->log_time_ns;
+    const bool is_stuck = applied == timer->applied && applied < serving->last;
     if (now_ns > timer->served_at_ns + STALL_NS) {
         timer->serving_since_ns = now_ns;
         timer->is_outdated = true;
     }
-    if (serving->has_room && !timer->is_proposed) {
+    if (serving->has_room && !is_stuck && !timer->is_proposed) {
         timer->served_at_ns = now_ns;
     }
 
@@ -75,10 +80,10 @@ bool dgraft_due_collect(struct dgraft_replica *replica, struct dgraft_driver *dr
     if (timer->term != term_before) {
         begin_term(timer, &serving);
     }
-    watch_for_stall(timer, &serving);
 
     dgraft_index applied;
     const struct sessions *sessions = dgraft_driver_sessions(driver, &applied);
+    watch_for_stall(timer, &serving, applied);
     timer->is_outdated = timer->is_outdated || applied != timer->applied;
     timer->applied = applied;
     timer->collected_at_ns = dgraft_replica_clock_ns(replica);
