@@ -15,6 +15,7 @@ dgraft_add_test(sim/space_old_files TIER ci KIND sim COMMAND dgraft_sim --seed 3
 dgraft_add_test(sim/life TIER ci KIND sim COMMAND dgraft_sim --seeds 100 --acts life)
 dgraft_add_test(sim/archive TIER ci KIND sim COMMAND dgraft_sim --seeds 20 --acts archive)
 dgraft_add_test(sim/feed TIER ci KIND sim COMMAND dgraft_sim --seeds 20 --acts feed)
+dgraft_add_test(sim/timers TIER ci KIND sim COMMAND dgraft_sim --seeds 15 --acts timers)
 dgraft_add_test(sim/callers TIER ci KIND sim COMMAND dgraft_sim --seeds 60 --slice --acts callers)
 dgraft_add_test(sim/callers_late_answer TIER ci KIND sim COMMAND dgraft_sim --seed 75 --slice --acts callers)
 dgraft_add_test(sim/callers_retries TIER ci KIND sim COMMAND dgraft_sim --seed 210 --slice --acts callers)

@@ -536,7 +536,7 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
     if (sim_manner_lacks_usual_cluster(&options->manner)) {
         run->check.trace = &run->trace;
         (void)(sim_stored(run) && sim_life(run) && sim_callers(run) && sim_stored_space(run) && sim_archive(run) &&
-               sim_feed(run));
+               sim_feed(run) && sim_timers(run));
     } else if (make_world(run)) {
         sim_leaders_draw(run);
         fail_faults(run);
@@ -546,7 +546,7 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
             sim_compare_flaw(run) && sim_forward_check_order(run) && sim_forward_check_copies(run) && sim_leave(run) &&
             sim_health(run) && sim_lag(run) && sim_skew(run) && sim_crowd(run) && sim_volume(run) && sim_revert(run) &&
             sim_history_check(run) && sim_kv(run) && sim_stored(run) && sim_life(run) && sim_callers(run)) {
-            (void)(sim_stored_space(run) && sim_archive(run) && sim_feed(run));
+            (void)(sim_stored_space(run) && sim_archive(run) && sim_feed(run) && sim_timers(run));
         }
     }
     if (sim_check_is_stalled(&run->check)) {

@@ -37,6 +37,7 @@
  *   sim_callers.c   processes that call such replicas, and are not members
  *   sim_archive.c   an archiver that follows them
  *   sim_feed.c      consumers of their events
+ *   sim_timers.c    leases that their leader ends
  *   sim_run.c       the loop; then healing, and what a healthy cluster must do */
 #ifndef SIM_RUN_H
 #define SIM_RUN_H
@@ -634,6 +635,10 @@ bool sim_archive(struct sim_run *run);
 /* sim_feed.c */
 /* The act "feed". Returns false after a finding. */
 bool sim_feed(struct sim_run *run);
+
+/* sim_timers.c */
+/* The act "timers". Returns false after a finding. */
+bool sim_timers(struct sim_run *run);
 
 /* sim_stored.c */
 /* Runs a cluster of replicas with a state on a disk, if the run has that act. */

@@ -71,7 +71,8 @@ void sim_manner_text(const struct sim_manner *manner, char text[SIM_MANNER_BYTES
 bool sim_manner_lacks_usual_cluster(const struct sim_manner *manner)
 {
     const sim_act_set apart = SIM_ACT_BIT(SIM_ACT_STORED) | SIM_ACT_BIT(SIM_ACT_LIFE) | SIM_ACT_BIT(SIM_ACT_CALLERS) |
-                              SIM_ACT_BIT(SIM_ACT_SPACE) | SIM_ACT_BIT(SIM_ACT_ARCHIVE) | SIM_ACT_BIT(SIM_ACT_FEED);
+                              SIM_ACT_BIT(SIM_ACT_SPACE) | SIM_ACT_BIT(SIM_ACT_ARCHIVE) | SIM_ACT_BIT(SIM_ACT_FEED) |
+                              SIM_ACT_BIT(SIM_ACT_TIMERS);
     return manner->told && manner->acts != 0 && (manner->acts & ~apart) == 0;
 }
 
@@ -91,6 +92,11 @@ bool sim_manner_expects(const struct sim_manner *manner, enum sim_count count)
         const bool is_common = count < SIM_COUNT_FEED_FULL_PAGE;
         return manner->told ? is_common && (manner->acts & SIM_ACT_BIT(SIM_ACT_FEED)) != 0
                             : count == SIM_COUNT_ACT_FEED;
+    }
+    if (count >= SIM_COUNT_ACT_TIMERS && count <= SIM_COUNT_TIMERS_DEAD) {
+        const bool is_common = count < SIM_COUNT_TIMERS_UPGRADED;
+        return manner->told ? is_common && (manner->acts & SIM_ACT_BIT(SIM_ACT_TIMERS)) != 0
+                            : count == SIM_COUNT_ACT_TIMERS;
     }
     if (sim_manner_lacks_usual_cluster(manner) && !is_of_stored && !is_of_life && !is_of_callers) {
         return false;

@@ -282,6 +282,13 @@
     X(FEED_RESTORED, "gaps in a feed because of a restore")                                                            \
     X(FEED_FORGOTTEN, "clusters that forgot their frozen consumers")                                                   \
     X(FEED_FAILOVER, "failovers that gave quiet consumers no gap")                                                     \
+    X(ACT_TIMERS, "outages of a cluster with leases")                                                                  \
+    X(TIMERS_ENDED, "leases that a due command ended")                                                                 \
+    X(TIMERS_GONE, "runs of members that a due command ended")                                                         \
+    X(TIMERS_STALL, "pauses and jumps in the log time of a leader with leases")                                        \
+    X(TIMERS_BUSY, "slow callbacks and late loops of a program with leases")                                           \
+    X(TIMERS_UPGRADED, "upgrades after which leases began to end")                                                     \
+    X(TIMERS_DEAD, "killed followers whose runs had to end on time")                                                   \
     X(ACT_SPACE, "clusters with a stored state that wrote again after other files were removed")                       \
     X(SPACE_REFUSED, "clusters that refused commits to keep disk space for a snapshot")                                \
     X(SPACE_WAITED, "commits that waited for a slow snapshot beyond their timeout")                                    \

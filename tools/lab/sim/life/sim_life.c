@@ -99,12 +99,8 @@ static const char *find_lack(const struct sim_life_member *member, uint32_t comm
     return NULL;
 }
 
-bool sim_life_recovers(struct sim_life_world *world, uint64_t faulty_ms)
+bool sim_life_heals(struct sim_life_world *world)
 {
-    if (!sim_life_operate(world, sim_life_draw_ms(world, 1, faulty_ms))) {
-        return false;
-    }
-
     sim_life_end_faults(world);
     const uint64_t until_ns = world->now_ns + SETTLE_NS;
     const uint32_t commands = world->history.count + (world->submitted < SIM_LIFE_COMMANDS_MAX - 500 ? 3 : 0);
@@ -119,7 +115,14 @@ bool sim_life_recovers(struct sim_life_world *world, uint64_t faulty_ms)
             return false;
         }
     }
+    return true;
+}
 
+bool sim_life_recovers(struct sim_life_world *world, uint64_t faulty_ms)
+{
+    if (!sim_life_operate(world, sim_life_draw_ms(world, 1, faulty_ms)) || !sim_life_heals(world)) {
+        return false;
+    }
     sim_life_begin_faults(world);
     return true;
 }

@@ -31,6 +31,7 @@
 #define SIM_LIFE_MEMBERS_MAX  4u
 #define SIM_LIFE_OPERATOR     7u /* its host */
 #define SIM_LIFE_COMMANDS_MAX 4000u
+#define SIM_LIFE_HOLDERS      8u
 #define SIM_LIFE_PADDING_MAX  6000u
 #define SIM_LIFE_BACKUP_BYTES 65536u /* at most */
 #define SIM_LIFE_TEXT_BYTES   128u   /* for an address, a directory or a list of members */
@@ -42,9 +43,18 @@ struct sim_life_data {
     uint16_t numbers[SIM_LIFE_COMMANDS_MAX]; /* of its commands */
 };
 
+/* What the act "timers" adds to the state (sim_timers.h). */
+struct sim_life_leases {
+    dgraft_index newest;                         /* of its commands */
+    uint64_t deadlines_ns[SIM_LIFE_HOLDERS];     /* 0: that holder has no lease */
+    dgraft_index runs[SIM_LIFE_MEMBERS_MAX + 1]; /* the index of each member's hello; 0: it is gone */
+    uint64_t starts[SIM_LIFE_MEMBERS_MAX + 1];   /* name the processes that said them */
+};
+
 struct sim_life_state {
     uint8_t bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
     struct sim_life_data data;
+    struct sim_life_leases leases;
 };
 
 /* A command in a log. Its index and time are 0 if the cluster has inherited it. */
@@ -88,6 +98,7 @@ struct sim_life_member {
     int (*remove_file)(struct dgraft_fs *fs, const char *path); /* the disk's own `unlink` */
     uint64_t disk_bytes;                                        /* UINT64_MAX: no limit */
     uint32_t listed; /* its list has the members up to this one; 0: it is not to run */
+    uint64_t clock_ahead_ns;
     bool has_lost_disk;
     bool has_unset_clock; /* its time of day is in 1970 */
     bool had_disk_limit;  /* at some time since its process began */
@@ -131,6 +142,8 @@ struct sim_life_world {
     struct dgraft_memory_hub *hub;
     uint64_t now_ns;
     bool is_faulty;
+    bool is_idle;                 /* no commands are submitted */
+    struct sim_life_member *busy; /* the world goes on within one of its callbacks; NULL: none */
     struct sim_life_member members[SIM_LIFE_MEMBERS_MAX + 1]; /* by id */
     uint32_t size;                                            /* members that are to run */
     uint32_t restores;
@@ -151,6 +164,7 @@ struct sim_life_world {
     struct sim_callers *callers; /* NULL except in the act "callers" (sim_callers.h) */
     struct sim_archive *archive; /* the same, for "archive" (sim_archive.h) */
     struct sim_feed *feed;       /* the same, for "feed" (sim_feed.h) */
+    struct sim_timers *timers;   /* the same, for "timers" (sim_timers.h) */
 };
 
 enum sim_life_event {
@@ -160,7 +174,8 @@ enum sim_life_event {
     SIM_LIFE_FAULT,
     SIM_LIFE_CALLER,
     SIM_LIFE_ARCHIVER,
-    SIM_LIFE_CONSUMER
+    SIM_LIFE_CONSUMER,
+    SIM_LIFE_HOLDER
 };
 
 /* The power fails within a call of the library, which then runs to its end. Nothing that it does then counts. */
@@ -172,7 +187,7 @@ static inline bool sim_life_is_dead(const struct sim_life_member *member)
 /* Returns the member's time of day at this time of the world. */
 static inline uint64_t sim_life_wall_ns(const struct sim_life_member *member, uint64_t now_ns)
 {
-    return member->has_unset_clock ? now_ns : member->world->plan.date_ns + now_ns;
+    return member->has_unset_clock ? now_ns : member->world->plan.date_ns + member->clock_ahead_ns + now_ns;
 }
 
 /* sim_life.c. These return false after a finding. */
@@ -183,7 +198,9 @@ bool sim_life_is_founded(struct sim_life_world *world);
 /* Lets so much time pass, in which the operator makes backups, or repeats an addition until it is done. */
 bool sim_life_operate(struct sim_life_world *world, uint64_t duration_ns);
 bool sim_life_survives_its_loss(struct sim_life_world *world);
-/* L-OPEN, after so many milliseconds of faults at most. Then the faults begin again. */
+/* Ends the faults, and checks L-OPEN. */
+bool sim_life_heals(struct sim_life_world *world);
+/* The same after so many milliseconds of faults at most. Then the faults begin again. */
 bool sim_life_recovers(struct sim_life_world *world, uint64_t faulty_ms);
 
 /* sim_life_world.c */

@@ -2,6 +2,7 @@
  * threads of its node (sim_life.h). */
 #include "min_max.h"
 #include "sim_feed.h"
+#include "sim_timers.h"
 
 #include <string.h>
 
@@ -90,7 +91,8 @@ static void plan_steps(struct sim_life_member *member)
     }
 
     const uint64_t at_ns = dgraft_driver_wake_at(process->driver);
-    sim_host_plan_turn(&member->host, at_ns > world->now_ns ? at_ns : world->now_ns + NS_PER_US);
+    const uint64_t again_ns = member == world->busy ? 10 * NS_PER_MS : NS_PER_US;
+    sim_host_plan_turn(&member->host, at_ns > world->now_ns ? at_ns : world->now_ns + again_ns);
 }
 
 void sim_life_start(struct sim_life_member *member)
@@ -113,6 +115,10 @@ void sim_life_crash(struct sim_life_member *member, enum sim_crash how)
 
     sim_trace_line(&world->run->trace, member->id, how == SIM_CRASH_POWER ? "life: loses power" : "life: ends");
     dgraft_sim_disk_power_off(member->disk);
+    if (member == world->busy) { /* it ends when its turn has returned */
+        return;
+    }
+
     sim_host_end(&member->host);
     if (how == SIM_CRASH_POWER) {
         dgraft_sim_disk_power_on(member->disk);
@@ -142,6 +148,10 @@ void sim_life_step(struct sim_life_member *member, enum sim_host_event event)
 {
     struct sim_life_world *world = member->world;
     struct sim_process *process = &member->host.process;
+    if (world->timers != NULL && sim_timers_holds_up(member, event)) {
+        return;
+    }
+
     sim_life_measure(member);
     if (world->feed != NULL && process->driver != NULL) {
         sim_feed_note_step(member);
@@ -154,6 +164,9 @@ void sim_life_step(struct sim_life_member *member, enum sim_host_event event)
     } else if (event == SIM_HOST_TURN) {
         process->turn_ns = UINT64_MAX;
         sim_turn(world->run, process->driver, world->now_ns, sim_life_wall_ns(member, world->now_ns));
+        if (world->timers != NULL) {
+            sim_timers_note_turn(member);
+        }
     }
     if (event == SIM_HOST_TURN || event == SIM_HOST_RESUME) {
         sim_host_resume(&member->host);

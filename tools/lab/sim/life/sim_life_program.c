@@ -4,6 +4,7 @@
 #include "sim_archive.h"
 #include "sim_callers.h"
 #include "sim_feed.h"
+#include "sim_timers.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -133,9 +134,10 @@ static bool load(void *state, const void *bytes, size_t size)
 
 static bool clear(void *state)
 {
-    struct sim_life_data *data = &((struct sim_life_member *)state)->state.data;
+    struct sim_life_state *own = &((struct sim_life_member *)state)->state;
     sim_feed_note_new_state(state);
-    data->count = data->earlier = 0;
+    own->data.count = own->data.earlier = 0;
+    own->leases = (struct sim_life_leases){.newest = 0};
     return true;
 }
 
@@ -198,6 +200,9 @@ struct dgraft_replica_options sim_life_program(struct sim_life_member *member, c
     }
     if (member->world->feed != NULL) {
         options.query = sim_feed_query;
+    }
+    if (member->world->timers != NULL) {
+        sim_timers_extend_program(member, &options);
     }
     return options;
 }

@@ -2,6 +2,7 @@
 #include "sim_archive.h"
 #include "sim_callers.h"
 #include "sim_feed.h"
+#include "sim_timers.h"
 
 #include <stdarg.h>
 #include <stdlib.h>
@@ -220,7 +221,9 @@ static void happen(struct sim_life_world *world, const struct sim_planned *plann
         sim_life_start(member);
         break;
     case SIM_LIFE_CALL:
-        sim_life_submit(world);
+        if (!world->is_idle) {
+            sim_life_submit(world);
+        }
         sim_life_later(world, sim_random_between(world->random, 1, 2 * world->plan.call_every_ns), event, 0);
         break;
     case SIM_LIFE_CALLER:
@@ -231,6 +234,10 @@ static void happen(struct sim_life_world *world, const struct sim_planned *plann
         break;
     case SIM_LIFE_CONSUMER:
         sim_feed_step(&world->feed->consumers[planned->node]);
+        break;
+    case SIM_LIFE_HOLDER:
+        sim_timers_tick(world->timers);
+        sim_life_later(world, SIM_TIMERS_TICK_NS, event, 0);
         break;
     case SIM_LIFE_FAULT:
         if (world->is_faulty) {
@@ -244,7 +251,7 @@ static void happen(struct sim_life_world *world, const struct sim_planned *plann
 static void end_dead_processes(struct sim_life_world *world)
 {
     for (dgraft_node_id id = 1; id <= SIM_LIFE_MEMBERS_MAX; id++) {
-        if (sim_life_is_dead(&world->members[id])) {
+        if (sim_life_is_dead(&world->members[id]) && &world->members[id] != world->busy) {
             sim_life_crash(&world->members[id], draw_crash(world));
         }
     }
@@ -261,7 +268,7 @@ bool sim_life_wait(struct sim_life_world *world, uint64_t duration_ns)
         end_dead_processes(world);
         world->run->steps++;
     }
-    world->now_ns = world->run->trace.now_ns = until_ns;
+    world->now_ns = world->run->trace.now_ns = dgraft_max(world->now_ns, until_ns); /* a busy member may pass it */
     return !sim_check_broken(&world->run->check) && !sim_is_at_last_step(world->run);
 }
 
