@@ -1,4 +1,5 @@
 /* Old copies of directories, and new ones, do not elect a leader that lacks the data. */
+#include "driver_private.h"
 #include "driver_rig.h"
 
 #include <criterion/criterion.h>
@@ -163,5 +164,20 @@ Test(a_new_cluster, does_not_begin_beside_a_member_that_has_data)
     rig_found_again(&cluster, 3);
     start(3);
     cr_assert_neq(rig_lead(&cluster), 0u);
+    rig_close(&cluster);
+}
+
+/* Its first turn may answer new directories, and then crash in `apply`. They would take it for one of them. */
+Test(a_member_with_data, knows_that_before_its_first_turn)
+{
+    open_cluster();
+    rig_start_all(&cluster);
+    commit_singly(3);
+    const uint64_t fingerprint = dgraft_driver_fingerprint(cluster.nodes[3].driver);
+    cr_assert_neq(fingerprint, 0);
+
+    rig_kill(&cluster, 3, NULL, NULL);
+    start(3);
+    cr_assert_eq(dgraft_driver_fingerprint(cluster.nodes[3].driver), fingerprint);
     rig_close(&cluster);
 }
