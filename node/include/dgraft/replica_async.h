@@ -188,7 +188,8 @@ struct dgraft_replica_due {
     uint64_t serving_since_ns;
 
     /* At [id]: when this leader last heard that member, but at least `serving_since_ns`. Its own is the present time. A
-     * member is heard while its library runs, even if its program hangs. Allow at least an election timeout. */
+     * member is heard while its library runs, even if its program hangs, but not while its disk hangs in an
+     * election. Allow at least an election timeout. */
     uint64_t heard_ns[65];
 };
 
