@@ -35,16 +35,20 @@ static char *insist(enum dgraft_caller_kind kind, const char *text)
     }
 }
 
-/* Renews the lease during long jobs, and also while this worker is idle, because only a worker with a lease gets a job. */
+/* Renews the lease during long jobs, and also while idle, because only a worker with a lease gets a job. The pause counts
+ * from the sending: a renewal whose answer an outage has delayed may be overdue already. */
 static void *keep_lease(void *unused)
 {
     char command[128];
-    const struct timespec third = {.tv_sec = (time_t)(lease_ms / 3000),
-                                   .tv_nsec = (long)(lease_ms / 3 % 1000) * 1000000};
     snprintf(command, sizeof command, "renew %s %lu", name, lease_ms);
     for (;;) {
+        struct timespec next;
+        clock_gettime(CLOCK_MONOTONIC, &next);
         free(insist(DGRAFT_CALLER_SUBMIT, command));
-        nanosleep(&third, NULL);
+        const long long ns = next.tv_nsec + (long long)(lease_ms / 3) * 1000000;
+        next.tv_sec += (time_t)(ns / 1000000000);
+        next.tv_nsec = (long)(ns % 1000000000);
+        clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &next, NULL);
     }
     return unused;
 }

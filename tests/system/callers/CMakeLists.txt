@@ -41,6 +41,9 @@ endforeach()
 dgraft_add_test(callers/job_queue TIER quick LABELS cluster
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/job_queue.py $<TARGET_FILE:example_job_queue>
             $<TARGET_FILE:example_job_queue_worker> $<TARGET_FILE:raftctl>)
+dgraft_add_test(callers/job_queue_outage TIER system KIND cluster
+    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/job_queue.py $<TARGET_FILE:example_job_queue>
+            $<TARGET_FILE:example_job_queue_worker> $<TARGET_FILE:raftctl> outage)
 dgraft_add_test(callers/tickets_watch TIER quick LABELS cluster
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/tickets_watch.py $<TARGET_FILE:example_tickets>
             $<TARGET_FILE:example_tickets_watch> $<TARGET_FILE:raftctl>)

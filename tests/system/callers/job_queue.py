@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
-"""job_queue.py JOBS WORKER RAFTCTL: docs/examples/job_queue.c loses no job when workers and leaders are killed."""
+"""job_queue.py JOBS WORKER RAFTCTL [outage]: docs/examples/job_queue.c loses no job when workers and leaders die.
+With `outage`: no live worker loses its lease of 10 s while a majority is down for 15 s."""
 import json
 import os
 import subprocess
 import sys
+import time
 
 from harness import PATIENCE, Room, member_list, run, until
 
@@ -73,14 +75,36 @@ def check_kills(queue, turn):
     queue.start_member(leader)
 
 
-def main(*programs):
-    with Queue(*programs) as queue:
+def check_outage(queue):
+    """The renewals are spread out, so that the leader appends some just before it steps down."""
+    for i in range(60):
+        worker = queue.start_worker(f"worker-{i}", 10000)
+        assert queue.raftctl("submit", f"add job-{i} text") == "ok"
+        until("the worker to have its job", lambda: jobs_of(worker))
+        time.sleep(10 / 3 / 60)
+    queue.raftctl("submit", f"renew heir {LONG_LEASE_MS}")
+
+    followers = sorted(set(queue.members) - {queue.leader()})
+    for n in followers:
+        queue.members[n].crash()
+    time.sleep(15)
+    queue.start_member(followers[0])
+    queue.raftctl("submit", f"renew heir {LONG_LEASE_MS}")
+    said = run(queue.raftctl_path, "query", "job heir", "--servers", member_list(), "--timeout", 6, "--json", code=1)
+    assert '"not_yet"' in said, said
+
+
+def main(jobs, worker, raftctl, scene=None):
+    with Queue(jobs, worker, raftctl) as queue:
         for n in 1, 2, 3:
             queue.start_member(n)
+        if scene == "outage":
+            check_outage(queue)
+            return
         check_that_a_job_wakes_one_worker(queue)
         for turn in range(2):
             check_kills(queue, turn)
 
 
 if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]) if len(sys.argv) == 4 else __doc__)
+    sys.exit(main(*sys.argv[1:]) if len(sys.argv) in (4, 5) else __doc__)
