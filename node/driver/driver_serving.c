@@ -16,6 +16,14 @@ struct driver_serving dgraft_driver_serving(const struct dgraft_driver *driver)
                                    .log_time_ns = dgraft_log_time_now_ns(&driver->log)};
 }
 
+/* Members speak when the leader does, so its own pause is not their silence. Only the newest pause is left out, or a
+ * leader that stutters would never miss a member. */
+static dgraft_time_ns silence_since(const struct base *base, dgraft_time_ns heard_at_ns)
+{
+    const dgraft_time_ns paused_ns = heard_at_ns < base->gap_ended_at_ns ? base->gap_ns : 0;
+    return dgraft_sub_or_zero(base->now_ns, heard_at_ns + paused_ns);
+}
+
 void dgraft_driver_heard_times(const struct dgraft_driver *driver, uint64_t earliest_ns,
                                uint64_t times_ns[DGRAFT_NODE_ID_MAX + 1])
 {
@@ -27,7 +35,7 @@ void dgraft_driver_heard_times(const struct dgraft_driver *driver, uint64_t earl
         times_ns[id] = earliest_ns;
     }
     for (uint32_t i = 0; i < core.peer_count; i++) {
-        const dgraft_time_ns silence_ns = dgraft_sub_or_zero(driver->base.now_ns, core.peers[i].heard_at_ns);
+        const dgraft_time_ns silence_ns = silence_since(&driver->base, core.peers[i].heard_at_ns);
         if (core.peers[i].heard_at_ns != 0) {
             times_ns[core.peers[i].id] = dgraft_max(earliest_ns, dgraft_sub_or_zero(now_ns, silence_ns));
         }

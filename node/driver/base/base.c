@@ -110,6 +110,11 @@ void dgraft_base_begin_closing(struct base *base)
 
 void dgraft_base_set_time(struct base *base, dgraft_time_ns now_ns, uint64_t wall_ns)
 {
+    if (now_ns >= base->now_ns + base->options.core.election_timeout_ns / 2) {
+        base->gap_ns = now_ns - base->now_ns;
+        base->gap_ended_at_ns = now_ns;
+    }
+
     base->now_ns = dgraft_max(now_ns, base->now_ns);
     base->wall_ns = wall_ns;
     atomic_store_explicit(&base->health.turn_began_ns, base->now_ns, memory_order_relaxed);

@@ -77,6 +77,8 @@ struct base {
     uint32_t generation;
     dgraft_time_ns now_ns;
     uint64_t wall_ns;
+    dgraft_time_ns gap_ns;          /* the newest gap of half an election timeout or more between two turns, */
+    dgraft_time_ns gap_ended_at_ns; /* and its end */
     uint64_t turns;
     uint64_t changes; /* calls of dgraft_base_note_change */
     dgraft_time_ns changed_at_ns;

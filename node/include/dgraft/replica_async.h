@@ -187,9 +187,9 @@ struct dgraft_replica_due {
      * a pause, a long `save`, a hanging or full disk, or a jump of the clocks. Nobody could renew a lease just before. */
     uint64_t serving_since_ns;
 
-    /* At [id]: when this leader last heard that member, but at least `serving_since_ns`. Its own is the present time. A
-     * member is heard while its library runs, even if its program hangs, but not while its disk hangs in an
-     * election. Allow at least an election timeout. */
+    /* At [id]: when this leader last heard that member, but at least `serving_since_ns`, and later by a pause of the
+     * leader since. Its own is the present time. A member is heard even if its program hangs, but not while a full or
+     * failed disk has halted it, or its disk hangs in an election. Allow at least an election timeout. */
     uint64_t heard_ns[65];
 };
 

@@ -107,6 +107,15 @@ static void proposal_answered(void *context, const struct dgraft_proposal_answer
     timer->is_proposed = false;
 }
 
+/* `apply` judges by the time that the command gets, which must not be from after a stall:
+ *   1. One lease is overdue, and `next_due` asks for the command. Then the process is paused for 15 s.
+ *   2. The command gets the time after the pause, and ends all leases, because nobody could renew.
+ * A command that was due before the last stall has no grace to lose. It must not starve if every turn stalls. */
+static uint64_t latest_time_ns(const struct due_timer *timer)
+{
+    return timer->due_at_ns <= timer->serving_since_ns ? UINT64_MAX : timer->log_time_ns + STALL_NS;
+}
+
 static void propose_command(struct dgraft_replica *replica, struct due_timer *timer)
 {
     if (timer->due.size > sizeof timer->due.command) {
@@ -128,14 +137,11 @@ static void propose_command(struct dgraft_replica *replica, struct due_timer *ti
                            WARN_AT_IN_A_ROW);
     }
 
-    /* `apply` judges by the time that the command gets, which must not be from after a stall:
-     *   1. One lease is overdue, and `next_due` asks for the command. Then the process is paused for 15 s.
-     *   2. The command gets the time after the pause, and ends all leases, because nobody could renew. */
     timer->piece = (struct iovec){.iov_base = timer->due.command, .iov_len = timer->due.size};
     timer->proposal = (struct dgraft_proposal){
         .pieces = &timer->piece, .piece_count = 1, .context = timer, .answered = proposal_answered};
     timer->is_proposed =
-        dgraft_driver_propose_until(replica->driver, &timer->proposal, timer->log_time_ns + STALL_NS) == DGRAFT_OK;
+        dgraft_driver_propose_until(replica->driver, &timer->proposal, latest_time_ns(timer)) == DGRAFT_OK;
 }
 
 void dgraft_due_ask(struct dgraft_replica *replica)
@@ -155,11 +161,11 @@ void dgraft_due_ask(struct dgraft_replica *replica)
         return;
     }
 
-    timer->due_at_ns = DGRAFT_REPLICA_NEVER;
-    timer->is_outdated = true;
     if (has_usable_state(replica)) { /* `next_due` may have found the state lost */
         propose_command(replica, timer);
     }
+    timer->due_at_ns = DGRAFT_REPLICA_NEVER;
+    timer->is_outdated = true;
 }
 
 dgraft_time_ns dgraft_due_wake_at(const struct due_timer *timer)

@@ -1,7 +1,7 @@
 /* Submits the commands that the program's `next_due` asks for. Nothing is stored: each leader asks again.
  *
  * Such a command ends leases, so it must not outlive the facts on which it was decided. It goes only to this member's
- * own log, and only in the term in which it was asked for, and before a stall. It is never forwarded or retried.
+ * own log, in the term in which it was asked for, and before a stall. It is never forwarded or retried.
  *
  * These functions run one at a time, as parts of the replica's `collect`, `deliver` and `due_in_ns`. */
 #ifndef REPLICA_DUE_H

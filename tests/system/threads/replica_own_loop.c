@@ -463,7 +463,7 @@ static uint64_t ask_for_three_commands(void *state, struct dgraft_replica_due *d
     }
     due->size = sizeof due->heard_ns[1];
     memcpy(due->command, &due->heard_ns[1], due->size);
-    return program->count < 3 ? 0 : DGRAFT_REPLICA_NEVER;
+    return program->count < 3 ? due->serving_since_ns + 1 : DGRAFT_REPLICA_NEVER;
 }
 
 static size_t apply_if_fresh(void *state, const void *command, size_t size, void *result)
@@ -488,6 +488,28 @@ static void a_due_command_does_not_outlast_a_busy_loop(void)
     close_program(&first);
 }
 
+static uint64_t ask_slowly_for_one_command(void *state, struct dgraft_replica_due *due)
+{
+    (void)due;
+    if (enter(state, "next_due")->count > 0) {
+        return DGRAFT_REPLICA_NEVER;
+    }
+    (void)poll(NULL, 0, 1100);
+    return 0;
+}
+
+static void a_command_without_grace_is_applied_although_every_turn_stalls(void)
+{
+    prepare(&first, "stalls");
+    first.options.next_due = ask_slowly_for_one_command;
+    open_program(&first);
+    for (unsigned turns = 0; first.count == 0; turns++) {
+        CHECK(turns < 20, "the command is never applied");
+        dispatch(&first);
+    }
+    close_program(&first);
+}
+
 int main(void)
 {
     temp_directory_make(base);
@@ -503,6 +525,7 @@ int main(void)
     a_rebuild_leaves_no_transaction_open();
     callbacks_of_two_replicas_never_nest();
     a_due_command_does_not_outlast_a_busy_loop();
+    a_command_without_grace_is_applied_although_every_turn_stalls();
     without_the_option_there_is_no_descriptor();
     temp_directory_remove(base);
     return 0;

@@ -281,6 +281,26 @@ Test(cluster_due, notices_a_dead_member_and_no_other)
     expect_at_most(600, kill_follower);
 }
 
+/* The others are learners, or they would elect another leader. */
+Test(cluster_due, does_not_take_a_short_pause_of_the_leader_for_silence)
+{
+    silence_limit_ns = 300 * MS;
+    open_cluster(1, 3);
+    for (unsigned id = 1; id <= 3; id++) {
+        if (id != dgraft_test_leader(test)) {
+            cr_assert_eq(dgraft_replica_set_votes(leader(), id, false, NULL, 0), DGRAFT_REPLICA_DONE);
+        }
+    }
+    for (unsigned pause_ms = 100; pause_ms < 1200; pause_ms += 35) {
+        dgraft_test_pause(test, dgraft_test_leader(test), pause_ms);
+        pass(2000);
+    }
+
+    const struct table table = read_table();
+    cr_assert_eq(table.gone_at_ns[1] + table.gone_at_ns[2] + table.gone_at_ns[3], 0);
+    close_cluster();
+}
+
 static uint64_t let_crowd_end(void)
 {
     submit((struct command){RENEW_CROWD, 0, 4000});
