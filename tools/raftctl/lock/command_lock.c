@@ -81,21 +81,23 @@ const struct argp command_lock_argp = {
     .options = options,
     .parser = parse,
     .args_doc = "NAME -- COMMAND [ARGUMENT...]",
-    .doc = "Runs a command while it holds the lock NAME, so on one machine at a time. The lock is the key NAME, which "
-           "stays afterwards; a key with any other value is refused. COMMAND gets DGRAFT_FENCE, a number that is "
-           "larger for each later holder."
-           "\vWithout --timeout and --no-wait it waits for ever, also for the cluster, and in no fixed order. If the "
-           "holder has been silent for longer than its lease, even these options wait for one more lease, and then "
-           "take the lock.\n\n"
-           "COMMAND runs in its own process group, which gets raftctl's signals. The lock is held until that group is "
-           "empty. The group is killed if raftctl is killed, or cannot renew the lease in time, as after Ctrl-Z. "
-           "Processes that leave the group or belong to another user run on, and a write may already be under way: "
-           "let the resource refuse a lower DGRAFT_FENCE than it has seen.\n\n"
-           "Exit code: that of COMMAND, or 128 plus its signal; 1 refused or unreachable, 2 misuse, 3 the lock is "
-           "held, 75 the lock was lost, 126 COMMAND cannot be run, 127 it was not found.\n\n"
-           "Examples:\n"
-           "  raftctl lock nightly --servers 127.0.0.1:7001 -- printenv DGRAFT_FENCE\n"
-           "  raftctl lock nightly --no-wait --servers 127.0.0.1:7001 -- sleep 0.1",
+    .doc =
+        "Runs a command while it holds the lock NAME, so on one machine at a time. The lock is the key NAME, which "
+        "stays afterwards; a key with any other value is refused. COMMAND gets DGRAFT_FENCE, a number that is "
+        "larger for each later holder."
+        "\vWithout --timeout and --no-wait it waits for ever, also for the cluster, and in no fixed order. If the "
+        "holder has been silent for longer than its lease, even these options wait for one more lease, and then "
+        "take the lock.\n\n"
+        "COMMAND runs in its own process group, which gets raftctl's signals. The lock is held until that group is "
+        "empty. The group is killed if raftctl is killed, or cannot renew the lease in time, as after Ctrl-Z. "
+        "Processes that leave the group, as `timeout` does without --foreground, or belong to another user run on, "
+        "and a write may already be under way: let the resource refuse a lower DGRAFT_FENCE than it has seen. If the "
+        "key is deleted or the cluster is restored, a holder may run beside the next one for up to its lease.\n\n"
+        "Exit code: that of COMMAND, or 128 plus its signal; 1 refused or unreachable, 2 misuse, 3 the lock is "
+        "held, 75 the lock was lost, 126 COMMAND cannot be run, 127 it was not found.\n\n"
+        "Examples:\n"
+        "  raftctl lock nightly --servers 127.0.0.1:7001 -- printenv DGRAFT_FENCE\n"
+        "  raftctl lock nightly --no-wait --servers 127.0.0.1:7001 -- sleep 0.1",
     .children = children};
 
 static void report(const struct lock_lease *lock, const char *what, const char *why)
@@ -104,6 +106,14 @@ static void report(const struct lock_lease *lock, const char *what, const char *
     char reason[2 * CLIENT_WHY_BYTES];
     (void)fprintf(stderr, "raftctl lock: %s %s: %s\n", cli_escape_text(lock->store->key, name, sizeof name), what,
                   cli_escape_text(why, reason, sizeof reason));
+}
+
+static void report_dead_holder(const struct lock_lease *lock, uint64_t wait_ns)
+{
+    char what[128];
+    (void)snprintf(what, sizeof what, "will be taken over in %.1f s, unless its silent holder renews it",
+                   (double)wait_ns / NS_PER_S);
+    report(lock, what, lock->rival);
 }
 
 static bool name_holder(char holder[LOCK_HOLDER_BYTES])
@@ -165,12 +175,12 @@ static const char *hold_lock(struct lock_lease *lock, struct lock_job *job)
     for (;;) {
         const bool runs = lock_job_tend(job, dgraft_min(dgraft_sub_or_zero(renew_ns, lock_store_now_ns()), TICK_NS));
         const uint64_t now_ns = lock_store_now_ns();
+        if (!runs && (now_ns < end_ns || !job->was_killed)) { /* it may have ended in time while raftctl was stopped */
+            return NULL;
+        }
         if (now_ns >= end_ns) {
             return lock->store->why[0] != '\0' ? lock->store->why
                                                : "raftctl was stopped, or had no answer, until the lease ended";
-        }
-        if (!runs) {
-            return NULL;
         }
         if (now_ns < renew_ns) {
             continue;
@@ -253,7 +263,7 @@ int command_lock(int argc, char **argv)
     }
 
     struct lock_store store = {.key = arguments.name};
-    struct lock_lease lock = {.store = &store, .lease_ns = arguments.lease_ns};
+    struct lock_lease lock = {.store = &store, .lease_ns = arguments.lease_ns, .outwaits = report_dead_holder};
     struct lock_job job;
     if (!name_holder(lock.holder) || !lock_job_prepare(&job)) {
         report(&lock, "was not acquired", strerror(errno));

@@ -122,6 +122,10 @@ enum lock_result lock_lease_acquire(struct lock_lease *lock, uint64_t give_up_ns
             if (now_ns >= end_ns) {
                 return LOCK_TAKEN;
             }
+            if (!lock->rival_is_alive && free_ns > give_up_ns && lock->outwaits != NULL) {
+                lock->outwaits(lock, free_ns - now_ns);
+                lock->outwaits = NULL;
+            }
             lock_store_await_change(lock->store, dgraft_min(dgraft_min(free_ns, end_ns), now_ns + LOCK_PATIENCE_NS));
             continue;
         }

@@ -20,9 +20,10 @@
 #define LOCK_HOLDER_BYTES 128u
 
 struct lock_lease {
-    struct lock_store *store; /* the owner sets these three, and zeros the rest */
+    struct lock_store *store; /* the owner sets these four, and zeros the rest */
     uint64_t lease_ns;
-    char holder[LOCK_HOLDER_BYTES]; /* printable ASCII that no other process uses */
+    void (*outwaits)(const struct lock_lease *lock, uint64_t wait_ns); /* is told once of a wait beyond the limit */
+    char holder[LOCK_HOLDER_BYTES];                                    /* printable ASCII that no other process uses */
 
     uint64_t fence;   /* the index of the put that acquired the lock */
     uint64_t sent_ns; /* of the last confirmed put; the lease ends `lease_ns` later */
