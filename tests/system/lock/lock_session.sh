@@ -104,19 +104,12 @@ expect 0 unhurried put dead '{"raftctl_lock":1,"holder":"old","beat":1,"lease_ms
 expect 0 lock dead --no-wait -- true
 says err 'will be taken over in .*: old'
 
-# A command that has ended within the lease keeps its exit code, although raftctl was stopped beyond it. On a slow
-# machine, the lease may end first.
-ends_while_stopped() {
-    local code=0
-    launch 9 "$raftctl" lock paused --lease 0.3 -- sh -c 'kill -STOP $PPID; exit 42'
-    await eval 'has_ended "${pids[9]}" || has_stopped "${pids[9]}"'
-    patiently lock paused --no-wait -- true
-    kill -CONT "${pids[9]}" 2>/dev/null
-    wait "${pids[9]}" || code=$?
-    unset 'pids[9]'
-    [ $code -eq 42 ]
-}
-await ends_while_stopped
+# A command that ends while raftctl is stopped may have outlasted the lease, so its exit code does not count.
+launch 9 "$raftctl" lock paused --lease 0.3 -- sh -c 'kill -STOP $PPID; exit 42'
+await eval 'has_ended "${pids[9]}" || has_stopped "${pids[9]}"'
+patiently lock paused --no-wait -- true
+kill -CONT "${pids[9]}" 2>/dev/null
+reap 9 75
 
 hold deleted 1
 expect 0 "$raftctl" delete deleted

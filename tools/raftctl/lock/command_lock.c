@@ -175,12 +175,12 @@ static const char *hold_lock(struct lock_lease *lock, struct lock_job *job)
     for (;;) {
         const bool runs = lock_job_tend(job, dgraft_min(dgraft_sub_or_zero(renew_ns, lock_store_now_ns()), TICK_NS));
         const uint64_t now_ns = lock_store_now_ns();
-        if (!runs && (now_ns < end_ns || !job->was_killed)) { /* it may have ended in time while raftctl was stopped */
-            return NULL;
-        }
         if (now_ns >= end_ns) {
             return lock->store->why[0] != '\0' ? lock->store->why
                                                : "raftctl was stopped, or had no answer, until the lease ended";
+        }
+        if (!runs) {
+            return NULL;
         }
         if (now_ns < renew_ns) {
             continue;
@@ -224,7 +224,7 @@ static int run_locked(struct lock_lease *lock, struct lock_job *job, char **comm
     lock->store->goes_on = NULL;
     if (loss != NULL) {
         lock_job_kill(job);
-        report(lock, "was lost, so the command was killed", loss);
+        report(lock, "was lost, so the command is killed if it still runs", loss);
     }
     lock_job_await_end(job, TICK_NS);
 

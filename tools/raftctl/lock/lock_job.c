@@ -152,7 +152,6 @@ static bool reap_children(struct lock_job *job)
 {
     int status = 0;
     for (pid_t child; (child = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0;) {
-        job->was_killed = job->was_killed || (WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL);
         if (child == job->group && WIFSTOPPED(status)) {
             follow_stop(job, WSTOPSIG(status));
         } else if (child == job->group) {

@@ -25,7 +25,6 @@ struct lock_job {
     sigset_t inherited_mask;
     bool has_status;   /* the command has ended, but its children may run on */
     int status;        /* as from waitpid */
-    bool was_killed;   /* the guard or any process of the job */
     bool had_terminal; /* when the command ended */
 };
 
