@@ -176,6 +176,8 @@ bool dgraft_replica_get_context(struct dgraft_replica_context *context);
  * a clock steps back, so `apply` must check the deadline against its own `time_ns`. To add such a command to a running
  * service, return DGRAFT_REPLICA_NEVER until `version` has risen.
  *
+ * Give each kind of deadline its own command. If a delayed job's command also ended leases, they would get no grace.
+ *
  * The struct belongs to the library, and is valid until the function returns. */
 struct dgraft_replica_due {
     char command[64]; /* you write these two */
