@@ -31,7 +31,7 @@ layout=$(sed -n 's/^#define DGRAFT_LAYOUT //p' core/include/dgraft/version.h)
 defines() {
     nm -g --defined-only "$1" 2>/dev/null | awk 'NF == 3 { print $3 }' | sort -u >"$work/defined"
     while IFS= read -r name; do
-        [[ $name =~ ^dgraft_(replica|caller|kv|test)_ ]] && stamp='' || stamp=_layout_$layout
+        [[ $name =~ ^dgraft_(replica|caller|feed|kv|test)_ ]] && stamp='' || stamp=_layout_$layout
         grep -qx "$name$stamp" "$work/defined" ||
             { echo "$1 does not define $name, which a header declares, or link_names.h does not list it" && status=1; }
     done
