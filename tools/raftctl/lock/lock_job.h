@@ -21,7 +21,7 @@ struct lock_job {
     int timer; /* shared with the guard */
 
     pid_t group;  /* also the command's process */
-    int terminal; /* -1: there is none */
+    int terminal; /* -1: raftctl has no terminal */
     sigset_t inherited_mask;
     bool has_status;   /* the command has ended, but its children may run on */
     int status;        /* as from waitpid */

@@ -56,7 +56,7 @@ struct sim_timers {
     uint32_t slow_calls;   /* callbacks in a million, during the faults */
     uint32_t brief_leases; /* ticks in a million in which a holder takes a lease that it will not renew */
     struct sim_timers_process processes[SIM_LIFE_MEMBERS_MAX + 1];
-    uint64_t heal_at_ns; /* when a brief partition ends; 0: there is none */
+    uint64_t heal_at_ns; /* when a brief partition ends; 0: no partition */
 
     bool is_watching;        /* I-DUE-KEPT holds */
     dgraft_node_set struck;  /* by the present outage */
