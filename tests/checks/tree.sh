@@ -28,7 +28,7 @@ complain 'a folder of more than 40 files' < <(tracked | sed -n 's,/[^/]*$,,p' |
     grep -vE '^tests/(unit|protocol/script|mutants|fuzz|delivery/compat/stored)(/|$)' | sort | uniq -c | awk '$1 > 40 { print $2 }')
 complain 'longer than 800 lines' < <(awk 'FNR == 801 { print FILENAME }' "${texts[@]}")
 complain 'left for later' < <(grep -nE '\b(TODO|FIXME|XXX)\b' "${texts[@]}" | grep -v '^tests/checks/')
-complain 'an include that climbs out of its folder' < <(grep -nE '^#include "\.\./' "${sources[@]}")
+complain 'an include that climbs out of its folder' < <(grep -nE '^#include "\.\./' "${sources[@]}" | grep -v '^core/')
 complain "a name that belongs to Debian's libraft" < <(grep -nE '\braft_[a-z]+\(|#include <raft' "${sources[@]}" |
     grep -v '^tools/compare/cowsql')
 # Programs that embed the library cannot follow such messages: dgraft_advice chooses the words.

@@ -20,7 +20,7 @@ def prepare(given: Path | None, program: str, *sources: str) -> Path:
             cmake --build "$2" -j "$(nproc)" >/dev/null
             cmake --install "$2" --prefix "$3" >/dev/null
         fi
-        cc -O2 -D_GNU_SOURCE -I"$1/wire/posix" -o "${@:4}" \\
+        cc -O2 -D_GNU_SOURCE -I"$1" -o "${@:4}" \\
             $(PKG_CONFIG_PATH=$3/lib/pkgconfig pkg-config --cflags --static --libs libdgraft)'''
     prefix = given or BUILD / 'prefix'
     subprocess.run(['bash', '-ec', script, 'bash', TOP, BUILD, prefix, program, *(TOP / name for name in sources)],

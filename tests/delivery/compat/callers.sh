@@ -11,7 +11,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 build_program() { # PREFIX SOURCE PROGRAM
-    gcc -std=c11 -D_GNU_SOURCE -I"$1/include" -I"$here/../../support" -c "$callers/$2.c" -o "$work/program.o"
+    gcc -std=c11 -D_GNU_SOURCE -I"$1/include" -I"$here/../../.." -c "$callers/$2.c" -o "$work/program.o"
     link_with "$1" "$work/program.o" "$work/$3"
 }
 

@@ -8,7 +8,7 @@ cluster=$here/../../system/cluster
 source "$here/common.sh"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-export CPATH=$here/../../support
+export CPATH=$here/../../..
 compile "$1" "$cluster/history_member.c" "$work/old.o"
 link_with "$1" "$work/old.o" "$work/old"
 compile "$2" "$cluster/history_member.c" "$work/new.o"

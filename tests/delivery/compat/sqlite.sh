@@ -9,7 +9,7 @@ trap 'rm -rf "$work"' EXIT
 build() { # PREFIX PROGRAM
     local flags
     read -ra flags < <(PKG_CONFIG_PATH=$1/lib/pkgconfig pkg-config --libs libdgraft sqlite3)
-    gcc -std=c11 -D_POSIX_C_SOURCE=200809L -DHISTORY_SQLITE -Wall -Wextra -Werror -I"$1/include" -I"$tests/support" \
+    gcc -std=c11 -D_POSIX_C_SOURCE=200809L -DHISTORY_SQLITE -Wall -Wextra -Werror -I"$1/include" -I"$tests/.." \
         "$tests"/system/cluster/history_{member,database}.c "${flags[@]}" -o "$2"
 }
 

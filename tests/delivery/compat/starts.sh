@@ -18,12 +18,12 @@ grep -qw aes /proc/cpuinfo || { echo 'skipped: this processor has no AES instruc
 build_program() { # PREFIX PROGRAM SOURCE [OPTION...]
     local flags
     read -ra flags < <(PKG_CONFIG_PATH=$1/lib/pkgconfig pkg-config --cflags --libs libdgraft)
-    gcc -std=c11 -D_GNU_SOURCE -I"$here/../../support" "$here/../../system/callers/$3" "${@:4}" "${flags[@]}" -o "$2"
+    gcc -std=c11 -D_GNU_SOURCE -I"$here/../../.." "$here/../../system/callers/$3" "${@:4}" "${flags[@]}" -o "$2"
 }
 
 build_program "$today" client caller_client.c
 build_program "$release" old caller_service.c
-build_program "$today" new caller_service.c "$here/support/short_starts.c" -I"$here/../../../wire/sealing" \
+build_program "$today" new caller_service.c "$here/support/short_starts.c" \
     -Wl,--wrap=dgraft_seal_cipher_seal
 
 export DGRAFT_KEY=$work/cluster.key
