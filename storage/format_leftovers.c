@@ -2,8 +2,8 @@
  * and any of its sectors may be zero. */
 #include "format_leftovers.h"
 
-#include "disk_format.h"
-#include "segment_scan.h"
+#include "storage/log/disk_format.h"
+#include "storage/log/segment_scan.h"
 
 #include <errno.h>
 #include <string.h>

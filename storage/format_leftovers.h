@@ -2,7 +2,7 @@
 #ifndef DGRAFT_FORMAT_LEFTOVERS_H
 #define DGRAFT_FORMAT_LEFTOVERS_H
 
-#include "full_io.h"
+#include "storage/log/full_io.h"
 
 #include <dgraft/status.h>
 

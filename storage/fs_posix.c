@@ -1,9 +1,9 @@
 /* The operating system's files behind the interface of fs.h. */
 #include <dgraft/fs.h>
 
-#include "file_names.h"
 #include "lock_files.h"
-#include "volume_size.h"
+#include "storage/names/file_names.h"
+#include "wire/posix/volume_size.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -1,7 +1,7 @@
 /* Makes the directory of a new node: its lock, its first segment, and last its state. */
-#include "batch_sums.h"
-#include "disk_format.h"
 #include "format_leftovers.h"
+#include "storage/log/batch_sums.h"
+#include "storage/log/disk_format.h"
 #include "storage_private.h"
 
 #include <errno.h>

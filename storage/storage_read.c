@@ -1,8 +1,8 @@
 /* Reads the log: the index in memory leads to a batch, and each record is checked before it is returned. */
-#include "batch_sums.h"
-#include "min_max.h"
+#include "storage/history/storage_replay.h"
+#include "storage/log/batch_sums.h"
 #include "storage_private.h"
-#include "storage_replay.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <inttypes.h>

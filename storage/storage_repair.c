@@ -2,7 +2,7 @@
  * batch. */
 #include "storage_private.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <stdlib.h>

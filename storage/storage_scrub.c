@@ -2,7 +2,7 @@
  * damage is found while other nodes still have the data. The owner plans each step, because it knows what is in force.
  * Any thread may then read, with a window and files of its own. Segments are only appended to, and the thread that
  * scrubs also removes them, so the planned data stays in place until the step is done. */
-#include "batch_sums.h"
+#include "storage/log/batch_sums.h"
 #include "storage_private.h"
 
 #include <errno.h>

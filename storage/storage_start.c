@@ -1,8 +1,8 @@
 /* The writes of a start, after recovery has read the directory: makes log and snapshot consistent, writes again what
  * may not be durable, and marks the log's end. docs/log-format.md, "What a start writes", has the order. */
-#include "batch_sums.h"
-#include "min_max.h"
+#include "storage/log/batch_sums.h"
 #include "storage_private.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /* Measures the directory for monitoring. It uses only what stays the same while the storage is open. */
-#include "space_rules.h"
+#include "storage/room/space_rules.h"
 #include "storage_private.h"
 
 #include <stdio.h>

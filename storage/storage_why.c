@@ -1,9 +1,9 @@
 /* Makes error messages for storage, with a remedy for each kind of error (storage_why.h). */
 #include "storage_why.h"
 
-#include "c_locale.h"
-#include "file_errors.h"
 #include "storage_private.h"
+#include "wire/posix/c_locale.h"
+#include "wire/posix/file_errors.h"
 
 #include <errno.h>
 #include <inttypes.h>

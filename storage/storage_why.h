@@ -2,10 +2,10 @@
 #ifndef DGRAFT_STORAGE_WHY_H
 #define DGRAFT_STORAGE_WHY_H
 
-#include "full_io.h"
+#include "storage/log/full_io.h"
+#include "wire/record/remedies.h"
 
 #include <dgraft/storage.h>
-#include <remedies.h>
 
 /* What to do about damage. It is defined once, so that all messages and findings agree. */
 #define DGRAFT_REMEDY_DAMAGE                                                                                           \

@@ -1,6 +1,6 @@
 /* Makes a core from a block that was read back from a file. It first checks everything that a step would use as an
  * index or a flag, so that no step leaves the block, whatever the file contained. */
-#include "parts.h"
+#include "../parts.h"
 
 #include <string.h>
 

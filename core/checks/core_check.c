@@ -1,6 +1,6 @@
 /* The invariants that hold between steps (rule C11), each with a sentence that describes it. The host calls this check;
  * dgraft_step never does. */
-#include "parts.h"
+#include "../parts.h"
 
 static const char *check_state(const struct dgraft_core *core)
 {

@@ -1,5 +1,5 @@
 /* The rules for snapshots and compaction (rule C11): what must hold between steps, and what a step may change. */
-#include "parts.h"
+#include "../parts.h"
 
 static const char *check_receiving(const struct dgraft_core *core)
 {

@@ -1,5 +1,5 @@
 /* The rules for the changes that a step may make, and for the actions that it may return (rule C11). */
-#include "parts.h"
+#include "../parts.h"
 
 #include <string.h>
 

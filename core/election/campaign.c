@@ -6,7 +6,7 @@
  *     the node enters another term or follows a leader. Until then its log and its membership cannot change, so the
  *     vote means what it meant when it was requested.
  *   - A voter does not campaign while its own vote is being written, because the candidate may win with it. */
-#include "parts.h"
+#include "../parts.h"
 
 /* Returns whether this node may campaign. A node whose disk is slow or nearly full may, but waits longer
  * (deadlines.c). */

@@ -1,5 +1,5 @@
 /* How long a node waits before it campaigns, or repeats its requests. */
-#include "parts.h"
+#include "../parts.h"
 
 /* How many election timeouts longer a node waits that avoids leading. Any other node campaigns within two, and needs
  * two more if the vote is split. */

@@ -9,7 +9,7 @@
  *   - A voter that has refused a pre-vote grants it when its own report arrives, instead of campaigning.
  *   - Of two early pre-candidates, the one with the longer log, or else the lower id, goes on. The other gives up.
  *   - If the vote is split all the same, the first candidacy ends after one or two heartbeat intervals (campaign.c). */
-#include "parts.h"
+#include "../parts.h"
 
 static bool ranks_higher(struct dgraft_position last, dgraft_node_id id, struct dgraft_position other_last,
                          dgraft_node_id other_id)

@@ -1,5 +1,5 @@
 /* Computes what a majority has reached; in a joint membership, a majority of both sets of voters [§4.3]. */
-#include "parts.h"
+#include "../parts.h"
 
 uint64_t dgraft_core_majority_value(uint64_t *values, uint32_t count)
 {

@@ -1,5 +1,5 @@
 /* Handles TIMEOUT_NOW at the node that is to become the leader [§3.10]. */
-#include "parts.h"
+#include "../parts.h"
 
 /* If this node declines, the leader keeps leading, or asks another one. */
 static bool accepts_transfer(const struct dgraft_core *core, const struct dgraft_message *message)

@@ -1,5 +1,5 @@
 /* Handles the four replies to vote requests, at a candidate. */
-#include "parts.h"
+#include "../parts.h"
 
 /* Adopts the newer term of a refusal. A pre-candidate then asks again, for the term after that: it may be the only node
  * whose log is long enough. Each such round raises the term, so this ends. */

@@ -1,5 +1,5 @@
 /* Handles VOTE_REQUEST and PRE_VOTE_REQUEST, at a voter [§3.4, §3.6.1, §4.2.3, §9.6]. */
-#include "parts.h"
+#include "../parts.h"
 
 /* Returns whether a candidate could have sent this request. */
 static bool request_valid(const struct dgraft_message *message)

@@ -8,7 +8,7 @@
  *
  * A voter is young for one election timeout after its process has started. Behind address translation it may ignore
  * votes during that time, and the cluster would have no leader meanwhile. So it comes after the other voters. */
-#include "parts.h"
+#include "../parts.h"
 
 /* A voter has this part of an election timeout to campaign. It must sync its vote first, and if the next ones were told
  * meanwhile, they could split the votes. An eighth still leaves time to try several before the transfer expires. */

@@ -1,5 +1,5 @@
 /* How a leader determines the commit index. */
-#include "parts.h"
+#include "../parts.h"
 
 /* Followers learn the new commit index from the next append. Without one, the leader sends the index after this
  * fraction of the heartbeat interval, by default a millisecond. A nearby client that continues at once then causes no

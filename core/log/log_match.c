@@ -7,7 +7,7 @@
  * The core rarely needs them. Two logs that hold the same entry are equal before it (Log Matching), and terms never
  * fall, so the answer usually follows from a later entry in the same append, or from the oldest known run. Otherwise
  * the core asks the host for one term (LOOKUP), and the leader sends the entries again if they differ. */
-#include "parts.h"
+#include "../parts.h"
 
 bool dgraft_core_forgotten(const struct dgraft_core *core, dgraft_index index)
 {

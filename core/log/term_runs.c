@@ -3,7 +3,7 @@
  * The term of the last entry is always known. For entries before the oldest run the core must ask the host (LOOKUP),
  * and never guesses a term. Usually those entries are committed; after many elections without a commit they may not be
  * (log_match.c). */
-#include "parts.h"
+#include "../parts.h"
 
 static struct dgraft_term_run *run_at(struct dgraft_core *core, uint32_t nth)
 {

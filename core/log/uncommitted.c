@@ -1,7 +1,7 @@
 /* Counts the bytes that a leader has proposed and not yet committed, in a ring of (last index, total bytes). If the
  * ring is full, the newest element covers further entries, too. The count may then fall late, but it is exactly 0 once
  * everything is committed. */
-#include "parts.h"
+#include "../parts.h"
 
 void dgraft_core_bytes_reset(struct dgraft_core *core)
 {

@@ -1,5 +1,5 @@
 /* The WRITEs under way, in the order of their seq (rule C5). */
-#include "parts.h"
+#include "../parts.h"
 
 static struct pending_write *write_at(struct dgraft_core *core, uint32_t nth)
 {

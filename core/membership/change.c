@@ -8,7 +8,7 @@
  *
  *     CHANGE, or a learner to promote --> joint, uncommitted --> joint, committed
  *         --> new, uncommitted (dgraft_core_members_progress appends it) --> new, committed */
-#include "parts.h"
+#include "../parts.h"
 
 /* Returns whether the newest membership is committed, and an entry of this leader's own term, too. */
 static bool may_change(const struct dgraft_core *core)

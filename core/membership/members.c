@@ -3,7 +3,7 @@
  *
  * One previous membership is enough. A leader appends a membership only when the last one is committed, so of the two
  * newest ones in any log the older is committed, and never truncated. */
-#include "parts.h"
+#include "../parts.h"
 
 #include <string.h>
 

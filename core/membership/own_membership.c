@@ -1,5 +1,5 @@
 /* What a membership means for this node: whether it refers to this node's disk, and whether the node may campaign. */
-#include "parts.h"
+#include "../parts.h"
 
 bool dgraft_core_membership_valid(const struct dgraft_core *core, const struct dgraft_membership *membership)
 {

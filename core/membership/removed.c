@@ -2,7 +2,7 @@
  * passed. Otherwise the node would keep requesting votes. Voters that hear a leader refuse them, so this is a courtesy
  * and not needed for safety [§4.2.3]. During this time the removed node is still a peer, but its acknowledgements do
  * not count. */
-#include "parts.h"
+#include "../parts.h"
 
 /* How long the leader keeps telling a removed node, in election timeouts, after the removal is committed. That outlasts
  * a short outage, and soon ends the messages to a node that is gone for good. */

@@ -15,7 +15,7 @@
  * voters are a majority, the follower becomes a learner meanwhile (change.c): should the leader fail, its vote could
  * elect a node that lacks what it has forgotten.
  */
-#include "parts.h"
+#include "../parts.h"
 
 /* Returns whether a refusal shows that the peer lacks an entry that it has acknowledged. */
 static bool proves_loss(const struct peer *peer, const struct dgraft_append_refuse *refuse)

@@ -11,7 +11,7 @@
  *
  * Two events break the promise. In a transfer, votes are granted at once, so there is no lease after a TIMEOUT_NOW. A
  * restarted node has forgotten its promise, so it refuses votes for one timeout after its start. */
-#include "parts.h"
+#include "../parts.h"
 
 #define MILLION UINT64_C(1000000)
 

@@ -4,7 +4,7 @@
  * have such a problem refuse; if all do, this node keeps leading and asks again later. Each attempt delays proposals
  * for up to an election timeout, so the intervals between attempts grow. A node whose host has made it reluctant does
  * the same. */
-#include "parts.h"
+#include "../parts.h"
 
 /* Intervals between two attempts, in election timeouts. So failed attempts stop proposals for a tenth of the time at
  * first, and later for less than a hundredth. */

@@ -1,7 +1,7 @@
 /* Handles FETCH, with which another node requests entries that are damaged there. A node in any role can supply them if
  * its log holds the anchor: the reply promises nothing and changes nothing here. It also says what this node cannot
  * supply, so that operators learn which disk would help. */
-#include "parts.h"
+#include "../parts.h"
 
 /* Returns whether a node could have sent this request. */
 static bool fetch_valid(const struct dgraft_message *message)

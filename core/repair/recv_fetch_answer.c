@@ -1,5 +1,5 @@
 /* Handles FETCH_ANSWER, at the node that sent the FETCH. */
-#include "parts.h"
+#include "../parts.h"
 
 /* Returns whether these entries can come from a log that holds the anchor. */
 static bool entries_valid(const struct dgraft_core *core, const struct dgraft_fetch_answer *answer,

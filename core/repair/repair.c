@@ -30,7 +30,7 @@
  *   1. Node 1 lacks entries 4 to 6 of term 2, and receives 4. The leader of term 4 has others from 4 on.
  *   2. Its entry 5 contradicts the damage. If 1 accepted its entries from 5 on, it would keep the old 4 before them,
  *      acknowledge it and apply it. The core does not know the term of a repaired entry; the next START reports it. */
-#include "parts.h"
+#include "../parts.h"
 
 /* The anchor is the intact entry after the damage. If the damage ends the log, it is the last position, which storage
  * records separately. */

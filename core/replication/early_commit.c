@@ -7,7 +7,7 @@
  * The follower counts exactly what the leader will count when the acknowledgement arrives: the same two disks, in the
  * same term. Until then the leader's commit index is behind what the follower may have answered, so reads wait for
  * `announced` (reads.c). */
-#include "parts.h"
+#include "../parts.h"
 
 /* EARLY_COMMIT */
 void dgraft_core_early_commit_allow(struct step *step)

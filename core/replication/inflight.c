@@ -1,6 +1,6 @@
 /* The window of appends in flight to a peer: at most inflight_max appends and inflight_bytes_max bytes. A single append
  * may be larger. */
-#include "parts.h"
+#include "../parts.h"
 
 bool dgraft_core_inflight_has_space(const struct dgraft_core *core, const struct peer *peer)
 {

@@ -1,6 +1,6 @@
 /* Reports followers that lag: once when they begin to, and once when they have caught up. Checked with each round of
  * heartbeats. */
-#include "parts.h"
+#include "../parts.h"
 
 void dgraft_core_report_lag(struct step *step)
 {

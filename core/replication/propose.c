@@ -1,5 +1,5 @@
 /* PROPOSE: appends as many of the first entries as the limits allow, and refuses the others with the reason. */
-#include "parts.h"
+#include "../parts.h"
 
 static void refuse_proposals(struct step *step, enum dgraft_outcome why, uint32_t skip, uint32_t count)
 {

@@ -5,8 +5,8 @@
  * The skipped heartbeat must not cost the leadership in a pause or under loss. So the leader's check of its quorum
  * counts from the time at which it would have been sent, and no follower campaigns sooner than an election timeout
  * after that time. */
-#include "parts.h"
-#include "skipped_heartbeats.h"
+#include "../parts.h"
+#include "../probes/skipped_heartbeats.h"
 
 static bool is_quiet(const struct dgraft_core *core)
 {

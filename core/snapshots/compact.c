@@ -4,7 +4,7 @@
  * one that has just received a snapshot does not need the next one. A leader keeps more for slow followers, up to a
  * limit, but only if they have answered within the last election timeout. The host says which part of the log takes too
  * much space, and may keep all the rest. When the disk is full, no entry before the snapshot is kept. */
-#include "parts.h"
+#include "../parts.h"
 
 /* Returns whether the host could have made this snapshot: it has bytes, and ends with an applied entry of this log. */
 static bool made_valid(const struct dgraft_core *core, const struct dgraft_snapshot *made)

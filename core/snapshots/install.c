@@ -7,7 +7,7 @@
  * log: an entry of another term at that index, or after it, conflicts with a committed one, and entries before it are
  * in the snapshot [§5.1]. If a conflicting entry stayed, every append after it would be refused, and the snapshot would
  * be sent again and again. */
-#include "parts.h"
+#include "../parts.h"
 
 static bool membership_usable(const struct dgraft_core *core, const struct dgraft_event_snapshot_received *received)
 {

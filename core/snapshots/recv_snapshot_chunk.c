@@ -5,7 +5,7 @@
  *
  * A chunk has the same effect as an append: it shows that the leader is alive, and a node in any role follows it.
  * Otherwise a node that lags would request votes again and again, and each campaign would delay its snapshot. */
-#include "parts.h"
+#include "../parts.h"
 
 bool dgraft_core_chunk_valid(const struct dgraft_message *message)
 {

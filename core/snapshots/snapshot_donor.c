@@ -22,7 +22,7 @@
  *     repeated, too, at the network's speed.
  *   - Its members are older or newer than the log's: those in force at its last entry count, and newer entries after
  *     it. */
-#include "parts.h"
+#include "../parts.h"
 
 /* A donor that has been silent for so many election timeouts is given up. It was asked four times in each, so random
  * loss is unlikely. It is not given up sooner, because changing donors discards what was received. */

@@ -5,7 +5,7 @@
  * The first chunk is sent alone. Its reply says how much of this snapshot the follower already has, from before a
  * restart or from another leader. After that a few chunks are in flight at once. A timeout detects lost chunks, and
  * then again one chunk is sent alone. */
-#include "parts.h"
+#include "../parts.h"
 
 #define REMINDER_BYTES 512u /* fits into any datagram */
 

@@ -2,7 +2,7 @@
 #include "admin_backup.h"
 
 #include "backup_request.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <stdlib.h>
 

@@ -2,7 +2,7 @@
 #ifndef DGRAFT_ADMIN_BACKUP_H
 #define DGRAFT_ADMIN_BACKUP_H
 
-#include "reply.h"
+#include "node/protocol/reply.h"
 
 #include <dgraft/admin.h>
 

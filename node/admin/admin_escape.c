@@ -1,7 +1,7 @@
 /* Makes any bytes safe to print on a terminal, or to put into JSON (admin_escape.h). */
 #include "admin_escape.h"
 
-#include "utf8.h"
+#include "wire/posix/utf8.h"
 
 #include <assert.h>
 #include <stdbool.h>

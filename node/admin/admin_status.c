@@ -2,8 +2,8 @@
 #include "admin_status.h"
 
 #include "admin_json.h"
-#include "health_cause.h"
-#include "time_units.h"
+#include "node/metrics/health_cause.h"
+#include "wire/posix/time_units.h"
 
 #include <dgraft/advice.h>
 

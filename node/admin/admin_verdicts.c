@@ -1,7 +1,7 @@
 /* Remembers final answers (admin_operations.h). */
 #include "admin_operations.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <stdio.h>
 

@@ -5,7 +5,7 @@
  * client's cluster has answered. Any other address is *checked* first: the attempt asks for the status there, and the request
  * follows if that belongs to the client's cluster (client_cluster.h). Otherwise the server counts as silent. */
 #include "client_state.h"
-#include "time_units.h"
+#include "wire/posix/time_units.h"
 
 #define TRUSTED_NS (5 * NS_PER_S) /* a change needs an answer that is no older; a read does no harm */
 

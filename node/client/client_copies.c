@@ -5,7 +5,7 @@
  * against the server. */
 #include "client_state.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #define COPIES_MAX     2u  /* of one attempt */
 #define COPIES_AT_ONCE 16u /* about as many as share a datagram, and are lost together */

@@ -1,7 +1,7 @@
 /* Opens, uses and closes the extra sessions (client_extras.h). */
 #include "client_state.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/session_entry.h>
 

@@ -1,8 +1,8 @@
 /* Opens and closes a client (client_engine.h). */
-#include "c_locale.h"
 #include "client_state.h"
-#include "min_max.h"
-#include "tcp_address.h"
+#include "wire/posix/c_locale.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/tcp_address.h"
 
 #include <dgraft/session_entry.h>
 #include <errno.h>

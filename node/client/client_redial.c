@@ -4,7 +4,7 @@
  * off. The client waits longer only for a link that has relayed something. */
 #include "client_state.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 /* Longer than most elections, during which a new link might lead to the failed leader. */
 #define CUT_OFF_NS (2 * NS_PER_S)

@@ -7,7 +7,7 @@
  * member's own ones first. The attempt does not wait for that, but moves when another address wins. */
 #include "client_state.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #define HEAD_START_NS (20 * NS_PER_MS) /* of a member's own addresses, unless the last leader needed the relay */
 #define RACE_NS       (2 * CLIENT_WAIT_MAX_NS)

@@ -1,6 +1,6 @@
 /* The servers that a client may ask, and their addresses. */
 #include "client_state.h"
-#include "time_units.h"
+#include "wire/posix/time_units.h"
 
 #include <assert.h>
 #include <stdio.h>

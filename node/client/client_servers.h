@@ -4,7 +4,7 @@
 #define CLIENT_SERVERS_H
 
 #include "client_engine.h"
-#include "time_units.h"
+#include "wire/posix/time_units.h"
 
 #include <dgraft/membership.h>
 

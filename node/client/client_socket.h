@@ -3,7 +3,7 @@
 #define CLIENT_SOCKET_H
 
 #include "client_engine.h"
-#include "shared_datagram.h"
+#include "node/protocol/shared_datagram.h"
 
 #include <dgraft/fragment.h>
 

@@ -6,8 +6,8 @@
  * waits for a status poll, and an idle client sends none. */
 #include "client_state.h"
 
-#include "min_max.h"
-#include "time_units.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
 #include <dgraft/record.h>
 #include <string.h>

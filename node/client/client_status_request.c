@@ -1,7 +1,7 @@
 /* Numbers and sends requests for a server's status. client_status_poll.c draws the conclusions from the answers. */
 #include "client_state.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/record.h>
 

@@ -5,7 +5,7 @@
  * needs an extra session (client_extras.h). */
 #include "client_state.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/record.h>
 

@@ -2,12 +2,12 @@
  * it has to outlive the process, not the machine. */
 #include "apply_marker.h"
 
-#include "file_read.h"
-#include "file_write.h"
+#include "node/state/file_read.h"
+#include "node/state/file_write.h"
+#include "wire/record/remedies.h"
 
 #include <dgraft/record.h>
 #include <limits.h>
-#include <remedies.h>
 #include <stdio.h>
 #include <string.h>
 

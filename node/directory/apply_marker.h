@@ -3,7 +3,7 @@
 #ifndef DGRAFT_NODE_APPLY_MARKER_H
 #define DGRAFT_NODE_APPLY_MARKER_H
 
-#include "file_names.h"
+#include "storage/names/file_names.h"
 
 #include <dgraft/fs.h>
 

@@ -3,10 +3,10 @@
  * is written again. */
 #include "marker_files.h"
 
-#include "c_locale.h"
-#include "file_errors.h"
-#include "file_read.h"
-#include "file_write.h"
+#include "node/state/file_read.h"
+#include "node/state/file_write.h"
+#include "wire/posix/c_locale.h"
+#include "wire/posix/file_errors.h"
 
 #include <dgraft/record.h>
 #include <errno.h>

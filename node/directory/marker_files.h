@@ -4,8 +4,8 @@
 #ifndef DGRAFT_NODE_MARKER_FILES_H
 #define DGRAFT_NODE_MARKER_FILES_H
 
-#include "file_names.h"
-#include "sessions.h"
+#include "node/state/sessions.h"
+#include "storage/names/file_names.h"
 
 #include <dgraft/program.h>
 #include <limits.h>

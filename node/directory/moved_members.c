@@ -1,20 +1,20 @@
 /* Reads and writes the file with changed addresses of members (moved_members.h). */
 #include "moved_members.h"
 
-#include "c_locale.h"
-#include "draft_file.h"
-#include "file_errors.h"
-#include "file_names.h"
-#include "file_read.h"
+#include "node/state/file_read.h"
+#include "node/state/snapshot_state.h"
 #include "only_voter.h"
-#include "snapshot_state.h"
-#include "write_all.h"
+#include "storage/names/file_names.h"
+#include "wire/posix/c_locale.h"
+#include "wire/posix/draft_file.h"
+#include "wire/posix/file_errors.h"
+#include "wire/posix/write_all.h"
+#include "wire/record/remedies.h"
 
 #include <dgraft/node.h>
 #include <dgraft/record.h>
 #include <errno.h>
 #include <limits.h>
-#include <remedies.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>

@@ -2,11 +2,11 @@
  * (only_voter.h). */
 #include "only_voter.h"
 
-#include "c_locale.h"
 #include "moved_members.h"
+#include "wire/posix/c_locale.h"
 
-#include "file_names.h"
-#include "snapshot_state.h"
+#include "node/state/snapshot_state.h"
+#include "storage/names/file_names.h"
 #include <dgraft/stored_state.h>
 
 #include <dgraft/log_walk.h>

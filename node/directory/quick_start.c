@@ -3,7 +3,7 @@
 #include "quick_start.h"
 
 #include "marker_files.h"
-#include "snapshot_loader.h"
+#include "node/state/snapshot_loader.h"
 
 static bool read_snapshot(void *storage, uint64_t offset, uint8_t *bytes, size_t size)
 {

@@ -1,6 +1,6 @@
 #include "segment_size.h"
 
-#include "volume_size.h"
+#include "wire/posix/volume_size.h"
 
 #define SEGMENT_BYTES_MIN (UINT64_C(128) << 10)
 #define SEGMENT_BYTES_MAX (UINT64_C(8) << 20)

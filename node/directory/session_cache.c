@@ -7,8 +7,8 @@
  *       32      -  the contents of a snapshot without a state, which have a version (snapshot_state.c) */
 #include "session_cache.h"
 
-#include "file_names.h"
-#include "file_read.h"
+#include "node/state/file_read.h"
+#include "storage/names/file_names.h"
 
 #include <limits.h>
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #ifndef DGRAFT_NODE_SESSION_CACHE_H
 #define DGRAFT_NODE_SESSION_CACHE_H
 
-#include "snapshot_state.h"
+#include "node/state/snapshot_state.h"
 
 struct session_cache {
     uint64_t disk_id;

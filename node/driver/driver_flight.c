@@ -1,6 +1,6 @@
 /* Runs the flight recorder for the core: opens it before START, passes it the time of day, and reports its failure. */
-#include "c_locale.h"
 #include "driver_top.h"
+#include "wire/posix/c_locale.h"
 
 #include <string.h>
 

@@ -11,7 +11,7 @@
  * A leader that closes asks all members of the list for offers, and needs no pause. It passes over those that have run
  * for less than an election timeout, because they may ignore votes (core/election/transfer.c). */
 #include "driver_top.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #define PAUSE_TIMEOUTS 2u
 #define DOUBLINGS_MAX  10u

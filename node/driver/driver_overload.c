@@ -10,7 +10,7 @@
  * A leader begins to drop only if it no longer hears a majority. The requests are its work, and the clients that it
  * ignores go to the other members. */
 #include "driver_top.h"
-#include "request_kinds.h"
+#include "node/protocol/request_kinds.h"
 
 #define OVERLOADED_NS     (50 * NS_PER_MS)
 #define ELECTION_NS       NS_PER_S

@@ -2,8 +2,8 @@
  * again. The only member of a cluster first makes a snapshot that replaces the damaged entries. The lines that report
  * success are warnings, too: a log that has only warnings and errors would otherwise end with the fault. */
 #include "driver_top.h"
-#include "only_voter.h"
-#include "shortage.h"
+#include "node/directory/only_voter.h"
+#include "storage/room/shortage.h"
 
 #include <stdio.h>
 

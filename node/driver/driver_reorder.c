@@ -2,7 +2,7 @@
  * To the core and the forwarder, a frame that was kept is one that the network has delayed or repeated, so safety does
  * not depend on this file. */
 #include "driver_top.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 /* Datagrams on a short path overtake each other by this much, because different processors handle them. */
 #define GAP_WAIT_MIN_NS (200 * NS_PER_US)

@@ -8,7 +8,7 @@
  * Anything else is unusual, so a new frame or action is safe by default. The chores then run in every turn for a while,
  * because some modules look only every so often. */
 #include "driver_top.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #define INTERVAL_MAX_NS (300 * NS_PER_MS)
 #define ENTRIES_MAX     128u

@@ -1,7 +1,7 @@
 /* Tells the layer above what a leader knows about the time and the members, for the commands that it submits by itself
  * (driver_private.h). */
 #include "driver_top.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 struct driver_serving dgraft_driver_serving(const struct dgraft_driver *driver)
 {

@@ -1,7 +1,7 @@
 /* Passes one event through the core, and lets driver_actions.c carry out the actions. The driver's answers to them,
  * such as how far a SEND got or the term of an old entry, are stepped at once, until none is left. */
 #include "driver_top.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <stdio.h>
 #include <stdlib.h>

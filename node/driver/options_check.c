@@ -1,6 +1,6 @@
 /* Checks the options of a node and of a driver (options_check.h). */
-#include "options_check.h"
-#include "time_units.h"
+#include "node/driver/private/options_check.h"
+#include "wire/posix/time_units.h"
 
 /* A shorter timeout is probably given in the wrong unit: no disk or network answers in time. */
 #define ELECTION_TIMEOUT_MIN_NS NS_PER_MS

@@ -2,7 +2,7 @@
 #include "flight_codec.h"
 
 #include "flight_fields.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/message_fields.h>
 #include <dgraft/record.h>

@@ -1,7 +1,7 @@
 /* Encodes and decodes the image of a core's block, most of which is unused and zero. */
 #include "flight_codec.h"
 #include "flight_format.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <string.h>
 #include <xxhash.h>

@@ -1,9 +1,9 @@
 /* Opens a flight record's file and finds where to continue, or makes a new file. */
-#include "c_locale.h"
-#include "file_errors.h"
-#include "file_read.h"
 #include "flight_codec.h"
 #include "flight_recorder.h"
+#include "node/state/file_read.h"
+#include "wire/posix/c_locale.h"
+#include "wire/posix/file_errors.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,10 +1,10 @@
 /* Reads the blocks of a flight record's file (flight_reader.h). */
 #include "flight_reader.h"
 
-#include "c_locale.h"
-#include "file_errors.h"
-#include "file_read.h"
 #include "flight_recorder.h"
+#include "node/state/file_read.h"
+#include "wire/posix/c_locale.h"
+#include "wire/posix/file_errors.h"
 
 #include <errno.h>
 #include <stdio.h>

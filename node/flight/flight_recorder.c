@@ -2,7 +2,7 @@
 #include "flight_recorder.h"
 
 #include "flight_codec.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/record.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
 #include "flight_replay.h"
 #include "flight_codec.h"
 #include "flight_reader.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/record.h>
 

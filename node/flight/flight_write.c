@@ -1,6 +1,6 @@
 /* Writes the notes to the file. Nothing here allocates or locks, because a signal handler may call it. */
-#include "file_write.h"
 #include "flight_recorder.h"
+#include "node/state/file_write.h"
 
 #include <string.h>
 

@@ -1,8 +1,8 @@
 /* Records durations in histograms, and times a leader's entries until they are committed and applied (metrics_record.h). */
 #include "metrics_record.h"
 
-#include "min_max.h"
-#include "time_units.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
 const dgraft_time_ns dgraft_histogram_bounds_ns[HISTOGRAM_BUCKETS] = {
     10 * NS_PER_US,  25 * NS_PER_US,   50 * NS_PER_US,   100 * NS_PER_US,   250 * NS_PER_US,

@@ -2,10 +2,10 @@
  * Numbers are written as integers and their digits, because the program's locale may have a decimal comma. */
 #include "metrics_text.h"
 
-#include "c_locale.h"
 #include "health_cause.h"
-#include "time_units.h"
-#include "utf8.h"
+#include "wire/posix/c_locale.h"
+#include "wire/posix/time_units.h"
+#include "wire/posix/utf8.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 /* Collects frames in one datagram (shared_datagram.h). */
 #include "shared_datagram.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <string.h>
 

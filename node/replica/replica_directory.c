@@ -1,13 +1,12 @@
 /* Protects a stored state at a start whose directory is missing or refused. The state may be the only copy of its
  * data. */
-#include "marker_files.h"
-#include "node_private.h"
-#include "only_voter.h"
-#include "reconcile_table.h"
+#include "node/directory/marker_files.h"
+#include "node/directory/only_voter.h"
+#include "node/driver/private/reconcile_table.h"
+#include "node/restore/restore_finish.h"
+#include "node/runtime/node_private.h"
 #include "replica_top.h"
-#include "restore_finish.h"
-
-#include <remedies.h>
+#include "wire/record/remedies.h"
 
 /* `state` is the last file that leaves `partial`. */
 bool dgraft_replica_is_unfinished(const struct dgraft_replica *replica)

@@ -1,10 +1,10 @@
 /* The option `own_loop`: connects a replica's dispatcher with its node and with the program's loop (replica_top.h). */
-#include "c_locale.h"
-#include "node_private.h"
+#include "node/runtime/node_private.h"
 #include "replica_top.h"
+#include "wire/posix/c_locale.h"
+#include "wire/record/remedies.h"
 
 #include <errno.h>
-#include <remedies.h>
 
 static dgraft_time_ns read_clock(void *replica)
 {

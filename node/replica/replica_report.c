@@ -1,7 +1,7 @@
 /* Takes what the program reports about its state, and passes it on when the driver asks (replica_save.h). */
 #include "replica_save.h"
 
-#include "replica_call.h"
+#include "node/replica/calls/replica_call.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,10 +1,10 @@
 /* Calls the program's `save`, `load`, `clear`, `is_empty` and `digest` (replica_save.h). */
 #include "replica_save.h"
 
-#include "file_errors.h"
-#include "min_max.h"
-#include "replica_call.h"
-#include "snapshot_loader.h"
+#include "node/replica/calls/replica_call.h"
+#include "node/state/snapshot_loader.h"
+#include "wire/posix/file_errors.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <string.h>

@@ -2,7 +2,7 @@
 #ifndef DGRAFT_NODE_REPLICA_SAVE_H
 #define DGRAFT_NODE_REPLICA_SAVE_H
 
-#include "replica_state.h"
+#include "node/replica/base/replica_state.h"
 
 struct dgraft_replica_writer {
     struct dgraft_snapshot_writer *to;

@@ -3,10 +3,10 @@
  * The program's loop should not wait for the disk, so `save` writes to a queue in memory. The node's thread stores
  * those bytes while `save` runs, which also shows the apply watchdog that it advances. If the queue is full, or there
  * is no memory to extend it, `save` waits. That cannot deadlock: storing needs nothing from the program's thread. */
-#include "clock.h"
-#include "library_thread.h"
-#include "min_max.h"
 #include "replica_save.h"
+#include "wire/posix/clock.h"
+#include "wire/posix/library_thread.h"
+#include "wire/posix/min_max.h"
 
 #include <stdlib.h>
 #include <string.h>

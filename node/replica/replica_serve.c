@@ -1,8 +1,8 @@
 /* Answers requests of callers and of other members (replica_top.h). */
-#include "admin_status.h"
-#include "driver_private.h"
-#include "pair_address.h"
+#include "node/admin/admin_status.h"
+#include "node/driver/private/driver_private.h"
 #include "replica_top.h"
+#include "wire/posix/pair_address.h"
 
 #include <stdlib.h>
 

@@ -2,8 +2,8 @@
 #ifndef REPLICA_TOP_H
 #define REPLICA_TOP_H
 
-#include "bootstrap.h"
-#include "replica_operate.h"
+#include "node/replica/bootstrap/bootstrap.h"
+#include "node/replica/operate/replica_operate.h"
 
 /* Returns a sentence if the options cannot work; otherwise NULL. */
 const char *dgraft_replica_options_fault(const struct dgraft_replica_options *options);

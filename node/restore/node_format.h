@@ -2,7 +2,7 @@
 #ifndef DGRAFT_NODE_FORMAT_H
 #define DGRAFT_NODE_FORMAT_H
 
-#include "node_system.h"
+#include "node/system/node_system.h"
 
 #include <dgraft/node.h>
 

@@ -3,8 +3,8 @@
 #ifndef DGRAFT_NODE_RESTORE_FINISH_H
 #define DGRAFT_NODE_RESTORE_FINISH_H
 
-#include "min_max.h"
-#include "node_system.h"
+#include "node/system/node_system.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/restore.h>
 

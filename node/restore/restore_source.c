@@ -4,14 +4,14 @@
  * is meant to be of one moment, and holds every write that was confirmed before it. An archive counts as a backup of its
  * last moment: loading has refused it if anything before that is missing. */
 #include <dgraft/restore.h>
-#include <remedies.h>
 
-#include "archive_files.h"
-#include "file_names.h"
-#include "marker_files.h"
-#include "min_max.h"
-#include "only_voter.h"
+#include "node/directory/marker_files.h"
+#include "node/directory/only_voter.h"
+#include "storage/archive/archive_files.h"
+#include "storage/names/file_names.h"
 #include "stored_parts.h"
+#include "wire/posix/min_max.h"
+#include "wire/record/remedies.h"
 
 #include <dgraft/advice.h>
 #include <errno.h>

@@ -1,10 +1,10 @@
 /* Chooses and judges the folders of an archive (stored_archive.h). */
 #include "stored_archive.h"
 
-#include "file_names.h"
+#include "storage/names/file_names.h"
 #include "stored_parts.h"
+#include "wire/record/remedies.h"
 
-#include <remedies.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

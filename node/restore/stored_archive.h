@@ -5,7 +5,7 @@
 #ifndef DGRAFT_NODE_STORED_ARCHIVE_H
 #define DGRAFT_NODE_STORED_ARCHIVE_H
 
-#include "archive_files.h"
+#include "storage/archive/archive_files.h"
 
 #include <dgraft/stored_state.h>
 

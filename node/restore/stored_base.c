@@ -1,11 +1,11 @@
 /* Chooses and loads the snapshot that a stored state begins with: the directory's own, or a backup. */
-#include "marker_files.h"
-#include "snapshot_loader.h"
+#include "node/directory/marker_files.h"
+#include "node/state/snapshot_loader.h"
 #include "stored_archive.h"
 #include "stored_parts.h"
-#include "time_units.h"
+#include "wire/posix/time_units.h"
+#include "wire/record/remedies.h"
 
-#include <remedies.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>

@@ -2,8 +2,8 @@
 #ifndef DGRAFT_NODE_STORED_PARTS_H
 #define DGRAFT_NODE_STORED_PARTS_H
 
+#include "node/state/sessions.h"
 #include "restore_finish.h"
-#include "sessions.h"
 
 #include <dgraft/history.h>
 #include <dgraft/log_walk.h>

@@ -3,13 +3,13 @@
  *
  * A state needs a base, which is a snapshot or a backup from before the point, and the log from that base to the point,
  * both of one cluster. A restore makes a new cluster, although it continues the indexes and times of the earlier one. */
-#include "file_names.h"
+#include "storage/names/file_names.h"
 #include "stored_archive.h"
 #include "stored_parts.h"
+#include "wire/record/remedies.h"
 
 #include <inttypes.h>
 #include <limits.h>
-#include <remedies.h>
 #include <stdio.h>
 #include <string.h>
 

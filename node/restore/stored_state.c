@@ -7,8 +7,8 @@
 #include <dgraft/stored_state.h>
 
 #include "last_load.h"
-#include "machine_stream.h"
-#include "marker_files.h"
+#include "node/directory/marker_files.h"
+#include "node/state/machine_stream.h"
 #include "stored_archive.h"
 #include "stored_parts.h"
 

@@ -2,18 +2,18 @@
  * node may repair: a start asks the same two. */
 #include <dgraft/verdict.h>
 
-#include "archive_files.h"
-#include "history_tap.h"
-#include "marker_files.h"
-#include "moved_members.h"
-#include "only_voter.h"
+#include "node/directory/marker_files.h"
+#include "node/directory/moved_members.h"
+#include "node/directory/only_voter.h"
+#include "storage/archive/archive_files.h"
+#include "storage/history/history_tap.h"
 #include "stored_parts.h"
 #include "verdict_visit.h"
+#include "wire/record/remedy_table.h"
 
 #include <dgraft/stored_state.h>
 #include <errno.h>
 #include <inttypes.h>
-#include <remedy_table.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>

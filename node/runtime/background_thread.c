@@ -1,10 +1,10 @@
 /* The thread that prepares segments and works on snapshot files (background_thread.h). */
 #include "background_thread.h"
 
-#include "clock.h"
-#include "driver_private.h"
-#include "library_thread.h"
-#include "metrics_record.h"
+#include "node/driver/private/driver_private.h"
+#include "node/metrics/metrics_record.h"
+#include "wire/posix/clock.h"
+#include "wire/posix/library_thread.h"
 
 #include <errno.h>
 #include <time.h>

@@ -1,7 +1,7 @@
 /* Closes the sockets of nodes in a child made by fork, and lets the child close them safely (forks.h). */
 #include "forks.h"
 
-#include "time_units.h"
+#include "wire/posix/time_units.h"
 
 /* In this time a child runs for the first time, even on a busy machine. */
 #define A_MOMENT_NS NS_PER_S

@@ -1,8 +1,8 @@
 /* Passes the loop from a thread that is away to one that stands by (loop_role.h). */
 #include "loop_role.h"
 
-#include "clock.h"
-#include "time_units.h"
+#include "wire/posix/clock.h"
+#include "wire/posix/time_units.h"
 
 #include <assert.h>
 #include <poll.h>

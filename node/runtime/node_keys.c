@@ -1,7 +1,7 @@
 /* Seals a node's transports, and replaces their keys (node_keys.h). */
 #include "node_keys.h"
 
-#include "driver_private.h"
+#include "node/driver/private/driver_private.h"
 
 #include <string.h>
 

@@ -1,9 +1,9 @@
 /* Notes the entries that are being applied (node_machine.h). */
 #include "node_machine.h"
 
-#include "machine_stream.h"
-#include "min_max.h"
+#include "node/state/machine_stream.h"
 #include "node_loop.h"
+#include "wire/posix/min_max.h"
 
 /* So many entries at the end of the log are applied one by one. Each costs a system call. */
 #define SINGLE_ENTRIES 65536u

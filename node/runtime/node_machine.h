@@ -7,7 +7,7 @@
 #ifndef DGRAFT_NODE_MACHINE_H
 #define DGRAFT_NODE_MACHINE_H
 
-#include "apply_marker.h"
+#include "node/directory/apply_marker.h"
 
 #include <dgraft/driver.h>
 

@@ -1,8 +1,8 @@
 /* The standby threads' timer, a timerfd (stall_timer.h). */
 #include "stall_timer.h"
 
-#include "clock.h"
-#include "time_units.h"
+#include "wire/posix/clock.h"
+#include "wire/posix/time_units.h"
 
 #include <sys/timerfd.h>
 #include <time.h>

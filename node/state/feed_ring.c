@@ -1,7 +1,7 @@
 /* Keeps the newest events in chunks (feed_ring.h). */
 #include "feed_ring.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <stdlib.h>
 

@@ -8,7 +8,7 @@
 #ifndef DGRAFT_NODE_FEED_RING_H
 #define DGRAFT_NODE_FEED_RING_H
 
-#include "feed_protocol.h"
+#include "node/protocol/feed_protocol.h"
 
 struct feed_chunk {
     dgraft_index last; /* of its last event */

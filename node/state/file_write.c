@@ -1,6 +1,6 @@
 #include "file_write.h"
 
-#include "write_all.h"
+#include "wire/posix/write_all.h"
 
 struct fs_file {
     struct dgraft_fs *fs;

@@ -1,6 +1,6 @@
 /* Saves and loads a state machine's state in pieces, even if the machine does it as a whole (machine_stream.h). */
 #include "machine_stream.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <stdlib.h>
 #include <string.h>

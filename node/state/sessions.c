@@ -1,8 +1,8 @@
 /* The table of client sessions (sessions.h). */
 #include "sessions.h"
 
-#include "min_max.h"
-#include "time_units.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
 #include <assert.h>
 #include <endian.h>

@@ -1,6 +1,6 @@
 /* Loads a snapshot in pieces (snapshot_loader.h). */
 #include "snapshot_loader.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -1,6 +1,6 @@
 /* Passes a machine's state to the storage in pieces, and waits for each (whole_snapshot.h). */
 #include "whole_snapshot.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <stdlib.h>
 #include <time.h>

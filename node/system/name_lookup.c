@@ -1,7 +1,7 @@
 /* Looks up names on threads (name_lookup.h). */
 #include "name_lookup.h"
 
-#include "library_thread.h"
+#include "wire/posix/library_thread.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

@@ -1,8 +1,8 @@
 /* The operating system's side of node_system.h. */
 #include "node_system.h"
 
-#include "clock.h"
-#include "without_key.h"
+#include "wire/posix/clock.h"
+#include "wire/posix/without_key.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,6 +1,6 @@
 /* Opens, settles and closes a test cluster (cluster_state.h). */
 #include "cluster_state.h"
-#include "fork_count.h"
+#include "wire/posix/fork_count.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* The host on which a caller of a test cluster runs (cluster_state.h). */
-#include "caller_request.h"
-#include "client_threads.h"
 #include "cluster_state.h"
+#include "node/client/caller/caller_request.h"
+#include "node/client/threads/client_threads.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* Runs the tasks, the members' turns and the datagrams of a test cluster in the order of virtual time
  * (cluster_state.h). */
 #include "cluster_state.h"
-#include "fork_count.h"
+#include "wire/posix/fork_count.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* Starts and stops the members of a test cluster, and finds their leader (cluster_state.h). */
 #include "cluster_state.h"
-#include "node_loop.h"
-#include "replica_call.h"
+#include "node/replica/calls/replica_call.h"
+#include "node/runtime/node_loop.h"
 
 #include <stdio.h>
 

@@ -1,8 +1,8 @@
 /* Tells the user what happens in a test cluster, and what has gone wrong (cluster_state.h). */
-#include "clock.h"
 #include "cluster_state.h"
-#include "driver_private.h"
-#include "library_thread.h"
+#include "node/driver/private/driver_private.h"
+#include "wire/posix/clock.h"
+#include "wire/posix/library_thread.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

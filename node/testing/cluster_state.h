@@ -14,13 +14,13 @@
 #ifndef CLUSTER_STATE_H
 #define CLUSTER_STATE_H
 
-#include "client_host.h"
-#include "min_max.h"
-#include "replica_state.h"
-#include "sim_disk.h"
-#include "sim_queue.h"
-#include "sim_sockets.h"
-#include "sim_task.h"
+#include "node/client/host/client_host.h"
+#include "node/replica/base/replica_state.h"
+#include "node/testing/sim/sim_disk.h"
+#include "node/testing/sim/sim_queue.h"
+#include "node/testing/sim/sim_sockets.h"
+#include "node/testing/sim/sim_task.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/test_cluster.h>
 

@@ -1,7 +1,7 @@
 /* Encodes the files of an archive's folder in the formats of a node's directory (archive_files.h). */
 #include "archive_files.h"
-#include "batch_sums.h"
-#include "disk_format.h"
+#include "storage/log/batch_sums.h"
+#include "storage/log/disk_format.h"
 
 #include <assert.h>
 #include <string.h>

@@ -1,9 +1,9 @@
 /* Reads the names and the ends of an archive's folders (archive_files.h). */
 #include "archive_files.h"
 
-#include "disk_format.h"
-#include "min_max.h"
-#include "storage_why.h"
+#include "storage/log/disk_format.h"
+#include "storage/storage_why.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* Shows a folder of an archive as it was when it ended with a certain piece (archive_files.h). */
 #include "archive_files.h"
-#include "file_names.h"
+#include "storage/names/file_names.h"
 
 #include <errno.h>
 

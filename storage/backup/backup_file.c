@@ -1,7 +1,7 @@
 /* Gives a backup access to the snapshot's file and its format (backup_file.h). */
 #include "backup_file.h"
 
-#include "storage_private.h"
+#include "storage/storage_private.h"
 
 #include <errno.h>
 

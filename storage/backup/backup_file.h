@@ -2,7 +2,7 @@
 #ifndef DGRAFT_STORAGE_BACKUP_FILE_H
 #define DGRAFT_STORAGE_BACKUP_FILE_H
 
-#include "file_names.h"
+#include "storage/names/file_names.h"
 
 #include <dgraft/storage.h>
 

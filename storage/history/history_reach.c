@@ -1,13 +1,13 @@
 /* Tells readers of a directory how far back it reaches (history.h, history_tap.h). */
-#include "disk_format.h"
-#include "file_names.h"
 #include "history_span_scan.h"
 #include "history_tap.h"
 #include "history_view.h"
-#include "inspect_pass.h"
-#include "min_max.h"
-#include "recovery.h"
-#include "storage_why.h"
+#include "storage/inspection/inspect_pass.h"
+#include "storage/log/disk_format.h"
+#include "storage/names/file_names.h"
+#include "storage/recovery/recovery.h"
+#include "storage/storage_why.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,11 +1,11 @@
 #include "history_span_scan.h"
 
-#include "disk_format.h"
-#include "file_names.h"
 #include "history_view.h"
-#include "min_max.h"
-#include "recovery.h"
-#include "segment_scan.h"
+#include "storage/log/disk_format.h"
+#include "storage/log/segment_scan.h"
+#include "storage/names/file_names.h"
+#include "storage/recovery/recovery.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <stdio.h>

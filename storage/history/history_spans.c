@@ -1,7 +1,7 @@
 /* Keeps a log's readable entries as a list of ranges (history_spans.h). */
 #include "history_spans.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <string.h>
 

@@ -2,9 +2,9 @@
  * inspections and walks read them by the rules of any other log. */
 #include "history_view.h"
 
-#include "disk_format.h"
-#include "file_names.h"
-#include "recovery.h"
+#include "storage/log/disk_format.h"
+#include "storage/names/file_names.h"
+#include "storage/recovery/recovery.h"
 
 #include <errno.h>
 #include <stdio.h>

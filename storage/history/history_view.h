@@ -2,7 +2,7 @@
 #ifndef DGRAFT_STORAGE_HISTORY_VIEW_H
 #define DGRAFT_STORAGE_HISTORY_VIEW_H
 
-#include "full_io.h"
+#include "storage/log/full_io.h"
 
 #include <dgraft/history.h>
 

@@ -1,10 +1,10 @@
 /* Measures the time that has passed, across starts (kept_clock.h). */
 #include "kept_clock.h"
 
-#include "file_names.h"
-#include "min_max.h"
-#include "storage_private.h"
-#include "time_units.h"
+#include "storage/names/file_names.h"
+#include "storage/storage_private.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
 #include <errno.h>
 

@@ -2,7 +2,7 @@
  * batches. */
 #include "inspect_map.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -3,7 +3,7 @@
 #ifndef DGRAFT_INSPECT_MAP_H
 #define DGRAFT_INSPECT_MAP_H
 
-#include "recovery.h"
+#include "storage/recovery/recovery.h"
 
 /* Entries first to last are in order in the batches from `offset` on. Sequence 0: they were stored, and cannot be
  * read. */

@@ -9,8 +9,8 @@
 #include "inspect_bulk.h"
 #include "inspect_map.h"
 #include "inspect_start.h"
-#include "segment_scan.h"
-#include "storage_why.h"
+#include "storage/log/segment_scan.h"
+#include "storage/storage_why.h"
 
 /* A segment, as its header describes it. */
 struct dgraft_inspect_segment {

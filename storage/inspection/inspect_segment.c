@@ -1,9 +1,9 @@
 /* Inspects one segment: shows its header, batches and records, and reports damage with the entries that it may
  * concern. */
-#include "archive_files.h"
 #include "inspect_pass.h"
-#include "min_max.h"
 #include "rebuilt_headers.h"
+#include "storage/archive/archive_files.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <inttypes.h>

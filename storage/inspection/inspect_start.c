@@ -1,9 +1,9 @@
 /* Runs recovery on a directory without changing it, to learn what the next start would find (inspect_start.h). */
 #include "inspect_start.h"
 
-#include "min_max.h"
-#include "recovery_pass.h"
-#include "storage_why.h"
+#include "storage/recovery/recovery_pass.h"
+#include "storage/storage_why.h"
+#include "wire/posix/min_max.h"
 
 #include <string.h>
 

@@ -4,7 +4,7 @@
 #ifndef DGRAFT_INSPECT_START_H
 #define DGRAFT_INSPECT_START_H
 
-#include "recovery.h"
+#include "storage/recovery/recovery.h"
 
 #include <dgraft/inspect.h>
 

@@ -1,7 +1,7 @@
 /* Inspects the slots of `state`, and compares them with the log. */
 #include "inspect_pass.h"
-#include "min_max.h"
-#include "recovery.h"
+#include "storage/recovery/recovery.h"
+#include "wire/posix/min_max.h"
 
 #include <inttypes.h>
 

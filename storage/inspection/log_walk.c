@@ -3,7 +3,7 @@
 #include <dgraft/log_walk.h>
 
 #include "inspect_pass.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/history.h>
 #include <errno.h>

@@ -1,11 +1,11 @@
 /* Shows good headers in place of damaged ones (rebuilt_headers.h). */
 #include "rebuilt_headers.h"
 
-#include "batch_sums.h"
-#include "disk_format.h"
-#include "file_names.h"
-#include "full_io.h"
-#include "min_max.h"
+#include "storage/log/batch_sums.h"
+#include "storage/log/disk_format.h"
+#include "storage/log/full_io.h"
+#include "storage/names/file_names.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,9 +1,9 @@
 /* Inspects a directory, or one of its files: `state` (inspect_state.c), snapshots, segments (inspect_segment.c), and
  * then what a start would do with them (inspect_start.h). */
 #include "inspect_pass.h"
-#include "min_max.h"
-#include "recovery.h"
-#include "segment_pool.h"
+#include "storage/log/segment_pool.h"
+#include "storage/recovery/recovery.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <inttypes.h>

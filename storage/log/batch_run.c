@@ -3,9 +3,9 @@
 #include "batch_run.h"
 
 #include "batch_sums.h"
-#include "crc32c_short.h"
 #include "disk_format.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
+#include "wire/record/crc32c_short.h"
 
 #include <endian.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* Encodes and decodes the blocks and headers of a directory's files (disk_format.h). */
 #include "disk_format.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <endian.h>
 #include <string.h>

@@ -4,7 +4,7 @@
 #ifndef DGRAFT_DISK_FORMAT_H
 #define DGRAFT_DISK_FORMAT_H
 
-#include "file_names.h"
+#include "storage/names/file_names.h"
 
 #include <dgraft/inspect.h>
 

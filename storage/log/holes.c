@@ -1,7 +1,7 @@
 /* Ranges of damaged entries, kept ascending and limited in number (holes.h). */
 #include "holes.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <assert.h>
 #include <stddef.h>

@@ -1,7 +1,7 @@
 /* The index of a log's entries in memory, and the plans that change it (log_index.h). */
 #include "log_index.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -7,7 +7,7 @@
 #define DGRAFT_LOG_INDEX_H
 
 #include "holes.h"
-#include "log_breaks.h"
+#include "storage/history/log_breaks.h"
 
 #include <dgraft/inspect.h>
 

@@ -1,6 +1,6 @@
 /* Updates the index for entries that replace damaged ones. Their batch is at the log's end, but holds older entries. */
 #include "log_index.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <assert.h>
 #include <string.h>

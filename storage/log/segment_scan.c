@@ -2,7 +2,7 @@
 #include "segment_scan.h"
 
 #include "batch_sums.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <stdlib.h>

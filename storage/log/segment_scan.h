@@ -5,7 +5,7 @@
 
 #include "full_io.h"
 #include "log_index.h"
-#include "recovery_table.h"
+#include "storage/recovery/recovery_table.h"
 
 /* A part of a file in memory. It grows up to the size of the largest record. */
 struct dgraft_window {

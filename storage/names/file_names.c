@@ -1,7 +1,7 @@
 /* Makes and recognizes the names of a directory's files (file_names.h). */
 #include "file_names.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <stdio.h>
 #include <stdlib.h>

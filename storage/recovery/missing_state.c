@@ -1,8 +1,8 @@
 /* Explains why a directory has no `state` file, from the names of the files in it (missing_state.h). */
 #include "missing_state.h"
 
-#include "disk_format.h"
-#include "segment_pool.h"
+#include "storage/log/disk_format.h"
+#include "storage/log/segment_pool.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
 #ifndef DGRAFT_MISSING_STATE_H
 #define DGRAFT_MISSING_STATE_H
 
-#include "storage_why.h"
+#include "storage/storage_why.h"
 
 /* Determines from the names in it what the directory is: missing; another program's (names one of its files); one whose
  * formatting was never completed; or a node's whose state is lost. Returns NOT_FOUND, DAMAGED for the last one, or the

@@ -1,11 +1,11 @@
 /* Reads a directory's files in order, and decides by the table which of their contents to use (recovery.h). Damage in
  * the log is handled in recovery_gap.c. */
-#include "history_view.h"
 #include "recovery_pass.h"
+#include "storage/history/history_view.h"
 
-#include "batch_run.h"
-#include "min_max.h"
-#include "storage_why.h"
+#include "storage/log/batch_run.h"
+#include "storage/storage_why.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -2,7 +2,7 @@
 #ifndef DGRAFT_RECOVERY_H
 #define DGRAFT_RECOVERY_H
 
-#include "segment_scan.h"
+#include "storage/log/segment_scan.h"
 
 #include <dgraft/storage.h>
 

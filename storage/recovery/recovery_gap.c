@@ -20,8 +20,8 @@
  * header is lost:
  *   1. Batch 8 wrote entries 5 and 6. Batch 9 truncated them and wrote others.
  *   2. The header of batch 9 is lost. Entry 5 of batch 8 can be read, but nobody knows that it was overwritten. */
-#include "min_max.h"
 #include "recovery_pass.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* Runs the steps of a recovery, for a start or for a span of the history (recovery.h). */
-#include "min_max.h"
 #include "recovery_pass.h"
-#include "storage_why.h"
+#include "storage/storage_why.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 #include "recovery_pass.h"
 
 #include "missing_state.h"
-#include "storage_why.h"
+#include "storage/storage_why.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 /* The decision table of docs/log-format.md (recovery_table.h). */
 #include "recovery_table.h"
 
-#include "disk_format.h"
-#include "min_max.h"
+#include "storage/log/disk_format.h"
+#include "wire/posix/min_max.h"
 
 enum dgraft_batch_verdict dgraft_decide_batch(const struct dgraft_batch_facts *facts)
 {

@@ -4,7 +4,7 @@
 #ifndef DGRAFT_RECOVERY_TABLE_H
 #define DGRAFT_RECOVERY_TABLE_H
 
-#include "disk_format.h"
+#include "storage/log/disk_format.h"
 
 /* What was found where a segment's next batch should be. */
 enum dgraft_batch_look {

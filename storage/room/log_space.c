@@ -2,7 +2,7 @@
 #include "log_space.h"
 
 #include "space_rules.h"
-#include "storage_private.h"
+#include "storage/storage_private.h"
 
 #include <assert.h>
 #include <stdlib.h>

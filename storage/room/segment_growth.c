@@ -1,7 +1,7 @@
 #include "segment_growth.h"
 
-#include "disk_format.h"
-#include "min_max.h"
+#include "storage/log/disk_format.h"
+#include "wire/posix/min_max.h"
 
 /* By default the sizes are 32 KiB, 128 KiB, 512 KiB, 2 MiB and 8 MiB. */
 enum { GROWTH = 4, FIRST_PART = 256 };

@@ -1,7 +1,7 @@
 /* What becomes of the snapshots before the newest. They are deleted, unless the newest is suspect: then one of them may
  * be the only right state, so they are set aside. */
-#include "recovery.h"
-#include "storage_private.h"
+#include "storage/recovery/recovery.h"
+#include "storage/storage_private.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* Three replicas in one process (harness_replicas.h). */
 #include "harness_replicas.h"
 
-#include "replica_state.h"
+#include "node/replica/base/replica_state.h"
 
 #include <string.h>
 

@@ -3,7 +3,7 @@
  *     caller_load member KEY_FILE MEMBERS ID DIRECTORY    runs until its input ends
  *     caller_load submit|query KEY_FILE SERVERS SECONDS   keeps 4,096 calls in flight, and prints calls per second
  *     caller_load submit KEY_FILE SERVERS SECONDS RATE    starts so many calls a second instead */
-#include "clock.h"
+#include "wire/posix/clock.h"
 
 #include <dgraft/caller.h>
 #include <err.h>

@@ -1,6 +1,6 @@
 /* delay_line DEVICE MICROSECONDS: makes a TUN device that returns each packet so much later. It prints a line when the
  * device exists. Not every kernel has netem. */
-#include "clock.h"
+#include "wire/posix/clock.h"
 
 #include <err.h>
 #include <fcntl.h>

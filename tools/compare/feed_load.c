@@ -7,7 +7,7 @@
  * the median microseconds from the start of a lone writer's put to its answer and to its event. */
 #include "feed_load.h"
 
-#include "clock.h"
+#include "wire/posix/clock.h"
 
 #include <dgraft/kv.h>
 #include <err.h>

@@ -1,9 +1,9 @@
 /* Runs the orders of tools/compare/run, and measures them (load.h). */
 #include "load.h"
 
-#include "bench_histogram.h"
-#include "bench_sizes.h"
-#include "clock.h"
+#include "tools/lab/bench/processes/bench_histogram.h"
+#include "tools/lab/bench/processes/bench_sizes.h"
+#include "wire/posix/clock.h"
 
 #include <semaphore.h>
 #include <stdatomic.h>

@@ -1,21 +1,21 @@
 /* raftctl: the command-line tool for nodes of dgraft. This file finds the command; each has a file of its own,
  * command_NAME.c. */
-#include "cli_standard.h"
-#include "commands.h"
 #include "raftctl_hint.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_nearest.h"
+#include "tools/common/cli/cli_parse.h"
+#include "tools/common/cli/cli_standard.h"
+#include "tools/common/cli/cli_value.h"
+#include "tools/lab/bench/bench_command.h"
+#include "tools/lab/explore/explore_command.h"
+#include "tools/lab/sim/campaign/sim_command.h"
+#include "tools/raftctl/common/commands.h"
 
 #include <argp.h>
-#include <bench_command.h>
-#include <cli_escape.h>
-#include <cli_nearest.h>
-#include <cli_parse.h>
-#include <cli_value.h>
 #include <dgraft/advice.h>
 #include <dgraft/status.h>
-#include <explore_command.h>
 #include <poll.h>
 #include <signal.h>
-#include <sim_command.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

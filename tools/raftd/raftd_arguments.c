@@ -1,10 +1,10 @@
 /* Parses the options of raftd (raftd_arguments.h). */
 #include "raftd_arguments.h"
+#include "tools/common/cli/cli_config.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_parse.h"
+#include "tools/common/cli/cli_value.h"
 
-#include <cli_config.h>
-#include <cli_escape.h>
-#include <cli_parse.h>
-#include <cli_value.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>

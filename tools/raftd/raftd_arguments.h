@@ -2,9 +2,10 @@
 #ifndef RAFTD_ARGUMENTS_H
 #define RAFTD_ARGUMENTS_H
 
-#include <cli_config.h>
+#include "tools/common/cli/cli_config.h"
+#include "tools/common/http/http_address.h"
+
 #include <dgraft/node.h>
-#include <http_address.h>
 
 #define RAFTD_UNSET UINT64_MAX /* store_mib or feed_mib without its option */
 

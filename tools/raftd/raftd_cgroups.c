@@ -4,8 +4,8 @@
  * relative to the root of the cgroup namespace; a group above that root is written with "/..". */
 #include "raftd_cgroups.h"
 
-#include "min_max.h"
 #include "raftd_figures.h"
+#include "wire/posix/min_max.h"
 
 #include <glob.h>
 #include <limits.h>

@@ -1,11 +1,11 @@
 /* Writes raftd's log lines (raftd_log.h). */
 #include "raftd_log.h"
 
-#include "clock.h"
+#include "storage/names/file_names.h"
+#include "tools/common/cli/cli_escape.h"
+#include "wire/posix/clock.h"
 
-#include <cli_escape.h>
 #include <dgraft/inspect.h>
-#include <file_names.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>

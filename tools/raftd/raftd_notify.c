@@ -1,8 +1,8 @@
 /* Sends datagrams to the service manager (raftd_notify.h). */
 #include "raftd_notify.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_notify.h"
 
-#include <cli_escape.h>
-#include <cli_notify.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

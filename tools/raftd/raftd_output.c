@@ -2,8 +2,8 @@
  * blocked for good. */
 #include "raftd_output.h"
 
-#include "clock.h"
-#include "write_all.h"
+#include "wire/posix/clock.h"
+#include "wire/posix/write_all.h"
 
 #include <errno.h>
 #include <string.h>

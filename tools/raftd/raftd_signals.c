@@ -1,10 +1,10 @@
 /* Reads the key file again on SIGHUP, and ends the node on SIGTERM and SIGINT (raftd_signals.h). */
 #include "raftd_signals.h"
 
-#include "clock.h"
+#include "node/runtime/node_private.h"
 #include "raftd_notify.h"
+#include "wire/posix/clock.h"
 
-#include <node_private.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>

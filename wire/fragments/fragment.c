@@ -1,6 +1,6 @@
 /* Opens and closes the fragment layer, and passes calls to its sending and receiving part. */
 #include "fragment_parts.h"
-#include "time_units.h"
+#include "wire/posix/time_units.h"
 
 #include <dgraft/record.h>
 

@@ -1,7 +1,7 @@
 /* Encodes and decodes the header of a fragment's datagram, and checks it (fragment_format.h). */
 #include "fragment_format.h"
 
-#include "digest.h"
+#include "wire/digest/digest.h"
 
 #include <dgraft/record.h>
 

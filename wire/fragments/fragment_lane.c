@@ -2,7 +2,7 @@
  * when these end or are evicted. */
 #include "fragment_lane.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <sodium.h>
 #include <stdlib.h>

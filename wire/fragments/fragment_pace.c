@@ -1,8 +1,8 @@
 /* Spreads the datagrams of a lane over time (fragment_lane.h). */
 #include "fragment_lane.h"
-#include "fragment_private.h"
-#include "min_max.h"
-#include "time_units.h"
+#include "wire/fragments/flow/fragment_private.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
 #define CATCH_UP_NS    (4 * NS_PER_MS)
 #define PACE_NS        NS_PER_MS

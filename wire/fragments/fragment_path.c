@@ -1,8 +1,8 @@
 /* Keeps the base round trip time of a path current (fragment_path.h). */
 #include "fragment_path.h"
 
-#include "min_max.h"
-#include "time_units.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
 /* A queue that stays may be a path that has become longer, so it is drained once in each period. Periods are the same
  * for all paths, because these may share the queue. */

@@ -7,7 +7,7 @@
 #ifndef DGRAFT_FRAGMENT_PATH_H
 #define DGRAFT_FRAGMENT_PATH_H
 
-#include "delivery.h"
+#include "wire/fragments/flow/delivery.h"
 
 #define MODEST_BYTES_FIRST ((size_t)8 * 1024)
 

@@ -6,7 +6,7 @@
  *
  * An incomplete burst may never be completed, so it gives way to every message, and replaces only other bursts. */
 #include "fragment_parts.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/record.h>
 

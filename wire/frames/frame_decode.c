@@ -1,6 +1,6 @@
 /* Decodes frames. Every field is checked before it is used, nothing is copied, and the time is linear in the size. */
-#include "digest.h"
 #include "frame_table.h"
+#include "wire/digest/digest.h"
 
 #include <dgraft/session_entry.h>
 

@@ -1,6 +1,6 @@
 /* Encodes frames, with the table of messages. */
-#include "digest.h"
 #include "frame_table.h"
+#include "wire/digest/digest.h"
 
 #include <assert.h>
 #include <string.h>

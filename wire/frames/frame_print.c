@@ -1,6 +1,6 @@
 /* Prints a frame as one line of text, with the table of messages. */
 #include "frame_table.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

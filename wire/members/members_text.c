@@ -1,6 +1,7 @@
 /* Parses a list of members, and computes the number of the cluster that they found. */
-#include "c_locale.h"
-#include "min_max.h"
+#include "wire/posix/c_locale.h"
+#include "wire/posix/min_max.h"
+#include "wire/record/remedies.h"
 
 #include <dgraft/advice.h>
 #include <dgraft/membership.h>
@@ -8,7 +9,6 @@
 #include <dgraft/transport.h>
 
 #include <assert.h>
-#include <remedies.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* Computes CRC32C: with the processor's instructions for short inputs, where calling ISA-L costs more than the checksum
  * itself, and with ISA-L for longer inputs and for processors without these instructions. */
 #include "crc32c_short.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 /* Debian has no static ISA-L, so the reference is weak: the library uses it only if the program links it. */
 extern unsigned int crc32_iscsi(unsigned char *buffer, int size, unsigned int state) __attribute__((weak));

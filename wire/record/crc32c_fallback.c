@@ -1,7 +1,7 @@
 /* Computes CRC32C in programs without ISA-L: with the processor's instructions on x86-64 and arm64, and with tables
  * elsewhere. A *state* is an inverted checksum. */
 #include "crc32c_short.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <pthread.h>
 

@@ -3,10 +3,10 @@
  * ends, spaces, a byte-order mark, a second byte for each letter. All of that is ignored. */
 #include <dgraft/sealing.h>
 
-#include "c_locale.h"
-#include "draft_file.h"
-#include "file_errors.h"
-#include "write_all.h"
+#include "wire/posix/c_locale.h"
+#include "wire/posix/draft_file.h"
+#include "wire/posix/file_errors.h"
+#include "wire/posix/write_all.h"
 
 #include <errno.h>
 #include <fcntl.h>

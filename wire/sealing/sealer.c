@@ -1,8 +1,8 @@
 /* Derives keys, writes and checks headers, and seals and opens datagrams of version 1.
  * seal_ciphers.c does version 2. */
-#include "fork_count.h"
 #include "seal_ciphers.h"
 #include "sealer_parts.h"
+#include "wire/posix/fork_count.h"
 
 #include <dgraft/record.h>
 

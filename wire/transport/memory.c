@@ -1,7 +1,7 @@
 /* The transport within one process. The hub's owner decides in `deliver` what happens to a datagram. Retained pieces
  * are read at flush, so simulations and tests detect a sender that changes them too early. */
-#include "min_max.h"
 #include "pieces.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/transport.h>
 

@@ -1,6 +1,6 @@
 #include "pieces.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <assert.h>
 #include <string.h>

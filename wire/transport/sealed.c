@@ -1,12 +1,12 @@
 /* A transport that seals datagrams before it passes them to another transport (the inner one), and opens those that it
  * receives from there. */
-#include "aes.h"
-#include "min_max.h"
 #include "pieces.h"
-#include "replays.h"
-#include "seal_ciphers.h"
 #include "seal_peers.h"
-#include "sparse_memory.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/sparse_memory.h"
+#include "wire/sealing/aes.h"
+#include "wire/sealing/replays.h"
+#include "wire/sealing/seal_ciphers.h"
 
 #include <dgraft/record.h>
 #include <dgraft/sealing.h>

@@ -1,8 +1,8 @@
 /* Grows and shrinks a client's window (client_growth.h). */
 #include "client_growth.h"
 
-#include "min_max.h"
-#include "time_units.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
 #define PERIOD_NS NS_PER_S
 

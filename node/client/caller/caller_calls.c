@@ -1,6 +1,6 @@
 /* The calls of dgraft/caller.h: a shared client with the frontend of caller_frontend.c. */
 #include "caller_request.h"
-#include "client_threads.h"
+#include "node/client/threads/client_threads.h"
 
 #include <pthread.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* The client as caller.h uses it (caller_protocol.h). */
 #include "caller_request.h"
-#include "client_threads.h"
+#include "node/client/threads/client_threads.h"
 
 static enum request_class classify_kind(uint32_t kind)
 {

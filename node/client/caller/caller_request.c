@@ -1,7 +1,7 @@
 /* Writes callers' requests, and reads how they have ended (caller_request.h). */
 #include "caller_request.h"
 
-#include "admin_escape.h"
+#include "node/admin/admin_escape.h"
 
 #include <dgraft/session_entry.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
 #ifndef CALLER_REQUEST_H
 #define CALLER_REQUEST_H
 
-#include "feed_call.h"
+#include "node/client/feed/feed_call.h"
 
 /* The functions of caller.h that take no size have the result of version 0.5.0 for ever. `cause` is in its padding. */
 #define CALLER_RESULT_BYTES (offsetof(struct dgraft_replica_result, reply_size) + sizeof(size_t))

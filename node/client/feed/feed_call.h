@@ -2,8 +2,8 @@
 #ifndef FEED_CALL_H
 #define FEED_CALL_H
 
-#include "client_engine.h"
-#include "feed_protocol.h"
+#include "node/client/client_engine.h"
+#include "node/protocol/feed_protocol.h"
 
 /* Makes a request one for EVENTS. An empty cursor asks for "now". Of `fields`, the cursor's are ignored, and the prefix
  * is within the limit. Returns the payload, transferred; NULL if there is no memory. */

@@ -1,5 +1,5 @@
 /* Reads a page of events (dgraft/feed.h). */
-#include "feed_protocol.h"
+#include "node/protocol/feed_protocol.h"
 
 /* A page is checked as a whole, so that no event of an invalid one is visited. */
 static bool is_valid_page(const uint8_t *page, size_t size)

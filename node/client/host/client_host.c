@@ -1,12 +1,12 @@
 /* The operating system as a client's host (client_host.h). */
 #include "client_host.h"
 
-#include "clock.h"
-#include "library_thread.h"
-#include "min_max.h"
-#include "tcp.h"
-#include "time_units.h"
-#include "without_key.h"
+#include "wire/posix/clock.h"
+#include "wire/posix/library_thread.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
+#include "wire/posix/without_key.h"
+#include "wire/transport/tcp/tcp.h"
 
 #include <poll.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
 #ifndef CLIENT_HOST_H
 #define CLIENT_HOST_H
 
-#include "name_lookup.h"
+#include "node/system/name_lookup.h"
 
 #include <dgraft/sealing.h>
 #include <semaphore.h>

@@ -1,8 +1,8 @@
 /* The calls of dgraft/kv.h: checks their arguments, makes requests of them, and reads the answers. */
-#include "admin_escape.h"
-#include "client_threads.h"
 #include "kv_frontend.h"
 #include "kv_watch.h"
+#include "node/admin/admin_escape.h"
+#include "node/client/threads/client_threads.h"
 
 #include <pthread.h>
 #include <stdarg.h>

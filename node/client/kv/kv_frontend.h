@@ -2,8 +2,8 @@
 #ifndef KV_FRONTEND_H
 #define KV_FRONTEND_H
 
-#include "client_engine.h"
 #include "kv_protocol.h"
+#include "node/client/client_engine.h"
 
 const struct client_frontend *dgraft_client_kv_frontend(void);
 

@@ -1,7 +1,7 @@
 /* Reads pages of keys (kv_page.h). */
 #include "kv_page.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/record.h>
 #include <string.h>

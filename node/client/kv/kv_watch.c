@@ -1,7 +1,7 @@
 /* Lists keys, and then follows their changes (kv_watch.h). */
 #include "kv_watch.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <stdio.h>
 #include <stdlib.h>

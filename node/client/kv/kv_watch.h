@@ -9,9 +9,9 @@
 #ifndef KV_WATCH_H
 #define KV_WATCH_H
 
-#include "client_threads.h"
-#include "feed_call.h"
 #include "kv_page.h"
+#include "node/client/feed/feed_call.h"
+#include "node/client/threads/client_threads.h"
 
 enum watch_mode {
     WATCH_STORE,  /* as kv.h says */

@@ -1,7 +1,7 @@
 /* Calls that do not wait, and the thread that runs and reports them (client_shared.h). */
 #include "client_shared.h"
 
-#include "time_units.h"
+#include "wire/posix/time_units.h"
 
 #include <stdlib.h>
 

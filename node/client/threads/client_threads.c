@@ -1,10 +1,10 @@
 /* Opens and closes a shared client, and lets the calling threads take turns at running it (client_shared.h). */
-#include "c_locale.h"
 #include "client_shared.h"
+#include "wire/posix/c_locale.h"
 
-#include "admin_escape.h"
-#include "fork_count.h"
-#include "time_units.h"
+#include "node/admin/admin_escape.h"
+#include "wire/posix/fork_count.h"
+#include "wire/posix/time_units.h"
 
 #include <errno.h>
 #include <stdio.h>

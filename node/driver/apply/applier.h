@@ -7,10 +7,10 @@
 #define DGRAFT_NODE_APPLIER_H
 
 #include "comparison.h"
-#include "forwarder.h"
-#include "jobs.h"
-#include "marker_files.h"
-#include "snapshot_loader.h"
+#include "node/directory/marker_files.h"
+#include "node/driver/forward/forwarder.h"
+#include "node/driver/jobs/jobs.h"
+#include "node/state/snapshot_loader.h"
 
 /* The most commands that the state machine gets at once. */
 #define APPLY_BATCH_MAX 256u

@@ -7,7 +7,7 @@
  * count as growth, or two slow followers would take turns, and the leader would commit at the sum of their speeds. A
  * machine does not count as slow while it saves, loads or rebuilds its state, or has no room for it. */
 #include "applier.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 /* How long the machine may need for its backlog. */
 #define LAG_NS NS_PER_S

@@ -12,10 +12,10 @@
  * snapshot's state. Until the node has reached the bookmark, no snapshot is made, because the machine's state belongs
  * to a later entry than the sessions. */
 #include "applier.h"
-#include "min_max.h"
-#include "only_voter.h"
+#include "node/directory/only_voter.h"
+#include "wire/posix/min_max.h"
+#include "wire/record/remedies.h"
 
-#include <remedies.h>
 #include <stdio.h>
 
 /* A stamp is the disk id with other bits from this one up (marker_files.h). Version 0.4.0 could also flip the highest. */

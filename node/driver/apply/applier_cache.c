@@ -1,6 +1,6 @@
 /* Renews the cache of the sessions as the log grows, and begins a start with it (session_cache.h). */
 #include "applier.h"
-#include "session_cache.h"
+#include "node/directory/session_cache.h"
 
 /* It is renewed after this much log, or a segment if that is less, and takes at most one part in so many of all writes. */
 #define RENEW_BYTES (UINT64_C(2) << 20)

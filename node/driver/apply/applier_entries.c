@@ -1,7 +1,7 @@
 /* Hands committed, locally durable entries to the state machine: from the log cache, or after a restart from
  * segments. */
 #include "applier.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <assert.h>
 #include <string.h>

@@ -1,8 +1,8 @@
 /* Keeps the ring of events in step with the applied entries (applier.h). Whatever passes an entry without a reliable
  * call of `apply` must raise the oldest valid cursor, or a consumer would miss events without a gap. */
 #include "applier.h"
-#include "feed_ring.h"
-#include "min_max.h"
+#include "node/state/feed_ring.h"
+#include "wire/posix/min_max.h"
 
 /* A snapshot, a rebuild or the cache of sessions has moved `applied`, so none of them needs a rule of its own. */
 void dgraft_applier_check_events(struct applier *applier)

@@ -4,7 +4,7 @@
  *     NONE -> REPORTED -> WAITS -> REPLAYS -> NONE         snapshotter_rebuild.c replaces the state, or a leader's
  *                 ^-------------------'                    snapshot does */
 #include "applier.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #define BACKOFF_MIN_NS (250 * NS_PER_MS)
 #define BACKOFF_MAX_NS (30 * NS_PER_S)

@@ -10,7 +10,7 @@
  * The log may share the state's disk, and would take the room that the state waits for. So this node submits no new
  * commands, and asks its leader whether it may stop storing. Only the leader knows whether a majority commits without it. */
 #include "applier.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #define BACKOFF_MIN_NS (100 * NS_PER_MS)
 #define BACKOFF_MAX_NS NS_PER_S

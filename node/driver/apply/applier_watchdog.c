@@ -12,7 +12,7 @@
  * With a loop of its own, the program may be late to begin a call. That wait is watched like a call, and the call's own
  * time begins after it. */
 #include "applier.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 /* A save advances if it has written bytes within this time. Clients repeat their requests more often. */
 #define ADVANCES_NS (2 * NS_PER_S)

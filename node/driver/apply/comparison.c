@@ -1,9 +1,9 @@
 /* Keeps the newest checkpoints of all members, and finds those that differ (comparison.h). */
 #include "comparison.h"
 
-#include "base.h"
-#include "min_max.h"
-#include "time_units.h"
+#include "node/driver/base/base.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
 #include <stdio.h>
 #include <string.h>

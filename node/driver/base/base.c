@@ -1,8 +1,8 @@
 /* The options with their defaults, the node's identity, the time, and logging (base.h). */
 #include "base.h"
-#include "machine_stream.h"
-#include "marker_files.h"
-#include "min_max.h"
+#include "node/directory/marker_files.h"
+#include "node/state/machine_stream.h"
+#include "wire/posix/min_max.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -5,11 +5,11 @@
 #ifndef DGRAFT_NODE_BASE_H
 #define DGRAFT_NODE_BASE_H
 
-#include "driver_private.h"
-#include "machine_stream.h"
-#include "marker_files.h"
-#include "metrics_record.h"
-#include "time_units.h"
+#include "node/directory/marker_files.h"
+#include "node/driver/private/driver_private.h"
+#include "node/metrics/metrics_record.h"
+#include "node/state/machine_stream.h"
+#include "wire/posix/time_units.h"
 
 #include <limits.h>
 #include <pthread.h>

@@ -1,6 +1,6 @@
 /* The node's health: whether it takes part, and which faults the modules have found (base.h). */
 #include "base.h"
-#include "shortage.h"
+#include "storage/room/shortage.h"
 
 /* How long entries may be unreadable before the disk counts as failed. The path to a disk may recover. */
 #define UNREAD_NS (30 * NS_PER_S)

@@ -1,8 +1,8 @@
 /* Removes the files of compacted entries and of older snapshots (compactor.h). */
 #include "compactor.h"
 
-#include "backup_file.h"
-#include "min_max.h"
+#include "storage/backup/backup_file.h"
+#include "wire/posix/min_max.h"
 
 void dgraft_compactor_open(struct compactor *compactor, struct log *log, struct jobs *jobs)
 {

@@ -6,9 +6,9 @@
 #ifndef DGRAFT_NODE_COMPACTOR_H
 #define DGRAFT_NODE_COMPACTOR_H
 
-#include "jobs.h"
-#include "kept_segments.h"
-#include "log.h"
+#include "node/driver/jobs/jobs.h"
+#include "node/driver/log/log.h"
+#include "storage/history/kept_segments.h"
 
 struct compactor_history {
     struct span_scan known; /* as the last job found it */

@@ -1,7 +1,7 @@
 /* Takes the requests, and decides when each waiter is answered (feed_state.h). */
 #include "feed_state.h"
 
-#include "reply.h"
+#include "node/protocol/reply.h"
 
 #include <stdio.h>
 #include <stdlib.h>

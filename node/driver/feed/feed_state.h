@@ -19,8 +19,8 @@
 #ifndef DGRAFT_NODE_FEED_STATE_H
 #define DGRAFT_NODE_FEED_STATE_H
 
-#include "applier.h"
-#include "feed_ring.h"
+#include "node/driver/apply/applier.h"
+#include "node/state/feed_ring.h"
 
 #include <string.h>
 

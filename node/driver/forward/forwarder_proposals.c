@@ -1,6 +1,6 @@
 /* Turns the proposals of a node with the option `forward` into commands. */
 #include "forwarder_parts.h"
-#include "sparse_memory.h"
+#include "wire/posix/sparse_memory.h"
 
 #include <stdlib.h>
 

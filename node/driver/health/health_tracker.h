@@ -6,9 +6,9 @@
 #ifndef DGRAFT_NODE_HEALTH_TRACKER_H
 #define DGRAFT_NODE_HEALTH_TRACKER_H
 
-#include "bound_rule.h"
-#include "health_cause.h"
-#include "quarantine.h"
+#include "node/driver/quarantine/quarantine.h"
+#include "node/driver/snapshot/bound_rule.h"
+#include "node/metrics/health_cause.h"
 
 /* How often a node whose disk ran full checks whether it can continue. This reads its log, so not more often. */
 #define DRIVER_RESUME_NS NS_PER_S

@@ -7,10 +7,10 @@
  * notice. */
 #include "health_tracker.h"
 
-#include "file_names.h"
-#include "log_space.h"
-#include "min_max.h"
-#include "space_rules.h"
+#include "storage/names/file_names.h"
+#include "storage/room/log_space.h"
+#include "storage/room/space_rules.h"
+#include "wire/posix/min_max.h"
 
 #include <limits.h>
 #include <stdio.h>

@@ -8,7 +8,7 @@
  * The refusal must not outlast the slowness, nor keep a leader whose disk hangs. Refusals make the core's attempts rare,
  * so such a leader also asks once its write is twice as old as its last slow one, and whenever that age has doubled. */
 #include "health_tracker.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 /* A leader's attempt to hand over ends within so many election timeouts. */
 #define ATTEMPT_TIMEOUTS 2u

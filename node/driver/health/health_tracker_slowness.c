@@ -1,6 +1,6 @@
 /* Logs a slow disk or a busy program. Neither makes the node unhealthy, but both delay the calls. */
 #include "health_tracker.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #define INTERVAL_NS (10 * NS_PER_S)
 #define QUIET_NS    (60 * NS_PER_S) /* after a line */

@@ -8,7 +8,7 @@
  *   W           a disk hangs, and a follower that stores nothing is stalled
  *   W + 2/5 S   a leader commits nothing */
 #include "health_tracker.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #define HANG_MIN_NS     (2 * NS_PER_S)
 #define HANG_DEFAULT_NS (10 * NS_PER_S) /* without a write-stall time */

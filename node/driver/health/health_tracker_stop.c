@@ -9,10 +9,10 @@
  * A write that found no space may have succeeded partly. Its proposals are answered UNKNOWN, and the node continues
  * with what is on the disk, as after a crash. Other nodes may have the entries. */
 #include "health_tracker.h"
-#include "min_max.h"
-#include "space_rules.h"
+#include "storage/room/space_rules.h"
+#include "wire/posix/min_max.h"
+#include "wire/record/remedy_table.h"
 
-#include <remedy_table.h>
 #include <string.h>
 
 #define CAUSE_BYTES_MAX 350u /* leaves space for DGRAFT_ADVICE_LAST_COPY */

@@ -1,6 +1,6 @@
 /* Looks at the node's health up to ten times a second, tells the other members what concerns them, and logs changes. */
 #include "health_tracker.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #define CHECK_INTERVAL_NS (100 * NS_PER_MS)
 #define WAKE_EVERY_NS     NS_PER_S

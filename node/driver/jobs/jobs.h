@@ -10,7 +10,7 @@
 #ifndef DGRAFT_NODE_JOBS_H
 #define DGRAFT_NODE_JOBS_H
 
-#include "base.h"
+#include "node/driver/base/base.h"
 
 enum job_state { JOB_IDLE, JOB_READY, JOB_WORKING, JOB_DONE };
 

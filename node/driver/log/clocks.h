@@ -7,7 +7,7 @@
 #ifndef DGRAFT_NODE_CLOCKS_H
 #define DGRAFT_NODE_CLOCKS_H
 
-#include "time_units.h"
+#include "wire/posix/time_units.h"
 
 #include <dgraft/types.h>
 

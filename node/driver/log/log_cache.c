@@ -1,6 +1,6 @@
 /* The newest records of the log in memory (log_cache.h). */
 #include "log_cache.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <assert.h>
 #include <stdlib.h>

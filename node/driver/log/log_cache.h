@@ -9,7 +9,7 @@
 #ifndef DGRAFT_NODE_LOG_CACHE_H
 #define DGRAFT_NODE_LOG_CACHE_H
 
-#include "base_bytes.h"
+#include "node/driver/base/base_bytes.h"
 
 #include <assert.h>
 #include <dgraft/buffer.h>

@@ -6,8 +6,8 @@
 #ifndef DGRAFT_NODE_LOG_MARKS_H
 #define DGRAFT_NODE_LOG_MARKS_H
 
-#include "min_max.h"
-#include "time_units.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
 #include <dgraft/types.h>
 

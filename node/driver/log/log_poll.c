@@ -1,7 +1,7 @@
 /* Decides when a node under heavy load polls for a moment, instead of sleeping or beginning a write. */
-#include "burst.h"
 #include "log.h"
-#include "min_max.h"
+#include "wire/fragments/flow/burst.h"
+#include "wire/posix/min_max.h"
 
 /* After a write, the loop polls for work this long for each entry, and this long at most. Waking a thread takes tens of
  * microseconds, and all commands of the next batch would wait for it. */

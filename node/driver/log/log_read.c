@@ -1,8 +1,8 @@
 /* Reads entries from the storage. Each caller decides what a failure means. */
 #include "log.h"
-#include "storage_replay.h"
+#include "storage/history/storage_replay.h"
+#include "wire/record/remedies.h"
 
-#include <remedies.h>
 #include <stdlib.h>
 
 /* Space for any entry but a command. */

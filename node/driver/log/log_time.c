@@ -2,7 +2,7 @@
  * because sessions and programs expire things by it. While it is ahead of the clocks, it goes on a little slower than
  * real time, so that they catch up. */
 #include "log.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <stdlib.h>
 

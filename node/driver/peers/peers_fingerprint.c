@@ -1,7 +1,7 @@
 /* Finds the cluster fingerprint in the log. It is a hash of the cluster's first own entry, the no-op of its first
  * leader: the time in it, in nanoseconds, distinguishes the clusters. */
-#include "min_max.h"
 #include "peers_parts.h"
+#include "wire/posix/min_max.h"
 
 #include <stdlib.h>
 

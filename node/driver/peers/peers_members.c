@@ -8,14 +8,14 @@
  *
  * The transport reaches the members in force, those of the previous membership (removed nodes must still be told), and
  * every other node that has sent a request, at the address that the request came from. */
-#include "min_max.h"
-#include "moved_members.h"
+#include "node/directory/moved_members.h"
+#include "node/state/sessions.h"
 #include "peers_parts.h"
-#include "sessions.h"
-#include "without_key.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/without_key.h"
+#include "wire/record/remedies.h"
 
 #include <assert.h>
-#include <remedies.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -19,10 +19,10 @@
  * translation, or on a host with several addresses, one process has several. So each process draws a number, its
  * instance, and reports it in every ABOUT. A source counts if it has reported the same instance as the listed
  * address. */
-#include "min_max.h"
 #include "peers_parts.h"
+#include "wire/posix/min_max.h"
+#include "wire/record/remedies.h"
 
-#include <remedies.h>
 #include <string.h>
 
 /* After this many silent election timeouts, an address may no longer be in use. */

@@ -1,7 +1,7 @@
 /* Tells an operator why admission keeps a disk out, and how it could take part (peers_admission.c). */
 #include "peers_parts.h"
+#include "wire/record/remedies.h"
 
-#include <remedies.h>
 #include <stdio.h>
 
 enum { ADVICE_BYTES = 80 };

@@ -11,7 +11,7 @@
 #ifndef DGRAFT_NODE_DRIVER_BACKUP_H
 #define DGRAFT_NODE_DRIVER_BACKUP_H
 
-#include "time_units.h"
+#include "wire/posix/time_units.h"
 
 #include <dgraft/driver.h>
 

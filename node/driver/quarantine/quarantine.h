@@ -18,9 +18,9 @@
 #ifndef DGRAFT_NODE_QUARANTINE_H
 #define DGRAFT_NODE_QUARANTINE_H
 
-#include "applier.h"
-#include "backup_file.h"
-#include "marker_files.h"
+#include "node/directory/marker_files.h"
+#include "node/driver/apply/applier.h"
+#include "storage/backup/backup_file.h"
 
 enum quarantine_stage {
     QUARANTINE_NONE = 0,

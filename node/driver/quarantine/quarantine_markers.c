@@ -6,8 +6,8 @@
  *   1. A damaged state with a bookmark at entry 90 is rebuilt and committed, and lost.mark is removed.
  *   2. The power fails. The program finds the damaged state again.
  * So the new state's bookmarks up to entry 90 have a stamp, and rebuilt.mark voids those without it. */
-#include "min_max.h"
 #include "quarantine.h"
+#include "wire/posix/min_max.h"
 
 #define WRITE_RETRY_NS NS_PER_S
 

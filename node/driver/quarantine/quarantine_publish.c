@@ -1,7 +1,7 @@
 /* Decides whether a new snapshot is suspect, and sets the older one aside if it is (quarantine.h). */
-#include "c_locale.h"
-#include "min_max.h"
 #include "quarantine.h"
+#include "wire/posix/c_locale.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <string.h>

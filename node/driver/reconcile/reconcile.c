@@ -1,8 +1,8 @@
 /* Gathers the facts about a program's state, asks the table, and acts on its verdict (reconcile.h). */
 #include "reconcile.h"
 
-#include "only_voter.h"
-#include "reconcile_table.h"
+#include "node/directory/only_voter.h"
+#include "node/driver/private/reconcile_table.h"
 #include "state_backup.h"
 
 #include <assert.h>

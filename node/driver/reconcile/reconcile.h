@@ -6,8 +6,8 @@
 #ifndef DGRAFT_NODE_RECONCILE_H
 #define DGRAFT_NODE_RECONCILE_H
 
-#include "applier.h"
-#include "backup_file.h"
+#include "node/driver/apply/applier.h"
+#include "storage/backup/backup_file.h"
 
 /* Call it each time the storage was opened, before its snapshot is loaded. A backup gets this trust. Returns OK, or why
  * the node must not start. */

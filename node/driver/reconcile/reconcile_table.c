@@ -1,5 +1,5 @@
 /* The rows of the table in reconcile_table.h, in their order. */
-#include "reconcile_table.h"
+#include "node/driver/private/reconcile_table.h"
 
 enum reconcile_bookmark dgraft_reconcile_bookmark(struct dgraft_position bookmark, dgraft_index snapshot)
 {

@@ -3,8 +3,8 @@
 #ifndef DGRAFT_NODE_STATE_BACKUP_H
 #define DGRAFT_NODE_STATE_BACKUP_H
 
-#include "backup_file.h"
-#include "base.h"
+#include "node/driver/base/base.h"
+#include "storage/backup/backup_file.h"
 
 struct state_checksum {
     uint64_t bytes;

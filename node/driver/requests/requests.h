@@ -6,8 +6,8 @@
 #ifndef DGRAFT_NODE_REQUESTS_H
 #define DGRAFT_NODE_REQUESTS_H
 
-#include "sender.h"
-#include "sessions.h"
+#include "node/driver/send/sender.h"
+#include "node/state/sessions.h"
 
 /* How many proposals may be stepped as one event. */
 #define PROPOSAL_GROUP_MAX 1024u

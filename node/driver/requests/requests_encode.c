@@ -1,6 +1,6 @@
 /* Encodes the records of this node's proposals, and adds them to the log cache. */
 #include "requests_encode.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <assert.h>
 #include <string.h>

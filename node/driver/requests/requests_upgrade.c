@@ -6,8 +6,8 @@
  *
  * A new cluster gets its machine's `first_version` from an ordinary UPGRADE entry, for which no member is asked. It
  * directly follows the leader's no-op, so every later leader either has it, or finds the cluster still new. */
-#include "min_max.h"
 #include "requests_parts.h"
+#include "wire/posix/min_max.h"
 
 static uint32_t version_of(const struct dgraft_proposal *proposal)
 {

@@ -1,8 +1,8 @@
 /* Paces the steps of the scrub, and reports what they find (scrubber.h). */
 #include "scrubber.h"
 
-#include "min_max.h"
-#include "shortage.h"
+#include "storage/room/shortage.h"
+#include "wire/posix/min_max.h"
 
 /* How much a step reads, approximately: see storage.h. */
 #define STEP_BYTES UINT64_C(262144)

@@ -3,7 +3,7 @@
 #ifndef DGRAFT_NODE_SCRUBBER_H
 #define DGRAFT_NODE_SCRUBBER_H
 
-#include "snapshotter.h"
+#include "node/driver/snapshot/snapshotter.h"
 
 struct scrubber {
     struct base *base;

@@ -1,8 +1,8 @@
 /* Sends a frame as a datagram, as a burst or in fragments (frame_send.h). */
 #include "frame_send.h"
 
-#include "burst.h"
-#include "pair_address.h"
+#include "wire/fragments/flow/burst.h"
+#include "wire/posix/pair_address.h"
 
 struct frame_sent dgraft_frame_send(struct dgraft_transport *transport, struct dgraft_fragments *fragments,
                                     dgraft_time_ns now_ns, const struct dgraft_outgoing *frame,

@@ -6,10 +6,10 @@
 
 #include "answer_repeats.h"
 #include "frame_send.h"
-#include "peers.h"
+#include "node/driver/peers/peers.h"
+#include "node/protocol/shared_datagram.h"
 #include "sender_flow.h"
 #include "sender_yield.h"
-#include "shared_datagram.h"
 
 /* How many bytes of records may be in all datagrams of one SEND, and in a frame that is sent in fragments on any
  * path. */

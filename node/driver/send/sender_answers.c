@@ -1,8 +1,8 @@
 /* Sends answers to clients. An answer that the state machine gives while it applies is kept until it has returned,
  * because another thread may be using the transport. */
-#include "fragment_private.h"
-#include "reply.h"
+#include "node/protocol/reply.h"
 #include "sender_parts.h"
+#include "wire/fragments/flow/fragment_private.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -3,9 +3,9 @@
  *
  * A beacon is a frame whose only receiver is its sender. Nodes of all versions count it as overheard, and tell their
  * transport who sent it. */
-#include "connections.h"
 #include "sender_parts.h"
-#include "time_units.h"
+#include "wire/fragments/flow/connections.h"
+#include "wire/posix/time_units.h"
 
 /* A bus gives up on a connection after 2.5 s of silence. */
 #define BEACON_NS NS_PER_S

@@ -1,7 +1,7 @@
 /* Decides which followers leave the link to the commands (sender_yield.h). */
-#include "fragment_private.h"
-#include "min_max.h"
 #include "sender_parts.h"
+#include "wire/fragments/flow/fragment_private.h"
+#include "wire/posix/min_max.h"
 
 /* A commit is late after this time. On a path that is shorter, a transfer at full speed soon recovers from an overflow
  * that it has caused. */

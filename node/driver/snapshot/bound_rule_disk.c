@@ -1,7 +1,7 @@
 /* Computes how far the log of a state on a disk may grow (bound_rule.h). */
 #include "bound_rule.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 /* Returns how long the log could be beside the state and two snapshots, if the volume had no other files. The rest of
  * the last segment and the prepared one do not count as log. */

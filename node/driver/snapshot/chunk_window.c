@@ -1,7 +1,7 @@
 /* Chooses the chunks of a snapshot for a follower on a connection (chunk_window.h). */
 #include "chunk_window.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <assert.h>
 #include <string.h>

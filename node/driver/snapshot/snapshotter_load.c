@@ -1,5 +1,5 @@
 /* Gives a snapshot's state to the state machine, and loads the snapshot that a start begins with. */
-#include "reconcile.h"
+#include "node/driver/reconcile/reconcile.h"
 #include "snapshotter_parts.h"
 
 /* A start has more urgent things to read than a snapshot that it does not need. */

@@ -1,6 +1,6 @@
 /* Replaces a state that the program has reported as lost by the newest snapshot (applier_rebuild.c). The snapshot and
  * the log are checked first, because they are on a disk that may just have damaged the state. */
-#include "reconcile.h"
+#include "node/driver/reconcile/reconcile.h"
 #include "snapshotter_parts.h"
 
 static void load_snapshot(struct snapshotter *snapshotter, const struct dgraft_snapshot *snapshot)

@@ -3,9 +3,9 @@
  * The calling thread itself writes each full slice to the disk, so memory is bounded, and the call never waits for the
  * loop. It has the snapshot files to itself: no job is under way when it begins, and brief turns plan none. The parts
  * of a leader's snapshot that arrive meanwhile wait in their queue. */
-#include "log_space.h"
-#include "min_max.h"
 #include "snapshotter_parts.h"
+#include "storage/room/log_space.h"
+#include "wire/posix/min_max.h"
 
 #include <assert.h>
 #include <string.h>

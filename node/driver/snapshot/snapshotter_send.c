@@ -1,7 +1,7 @@
 /* Sends parts of the newest snapshot, and notices when a peer has refused it. */
-#include "connections.h"
-#include "min_max.h"
 #include "snapshotter_parts.h"
+#include "wire/fragments/flow/connections.h"
+#include "wire/posix/min_max.h"
 
 /* Returns a key for the fragments of a snapshot's part, so that one which is still under way is not sent again. The
  * term is in it because a receiver ignores what arrives from an earlier one. */

@@ -1,9 +1,9 @@
 /* Makes a backup from memory, without the disk. The state machine writes each piece when the reader asks for it, so the
  * node needs no second copy of the state if the machine has a `stream`. The file's header has the size and the digest,
  * and is read last. */
-#include "backup_file.h"
-#include "min_max.h"
 #include "snapshotter_parts.h"
+#include "storage/backup/backup_file.h"
+#include "wire/posix/min_max.h"
 
 #include <stdlib.h>
 #include <string.h>

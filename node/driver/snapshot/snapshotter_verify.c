@@ -1,6 +1,6 @@
 /* Reads the newest snapshot again when there is a reason for doubt, and has it replaced if it is damaged. */
-#include "shortage.h"
 #include "snapshotter_parts.h"
+#include "storage/room/shortage.h"
 
 #define VERIFY_RETRY_NS NS_PER_S
 

@@ -1,8 +1,8 @@
 /* Translates between the structs of a program, which may be older or newer than this library, and the library's own.
  * All calls that take a struct pass through here (see replica_abi.h), so no other file knows of other sizes. A
  * struct of the library's own size is not copied. */
-#include "min_max.h"
-#include "replica_call.h"
+#include "node/replica/calls/replica_call.h"
+#include "wire/posix/min_max.h"
 
 #include <stdio.h>
 #include <stdlib.h>

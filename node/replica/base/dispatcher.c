@@ -1,9 +1,9 @@
 /* Passes work from the node's thread to the program's (dispatcher.h). */
 #include "dispatcher.h"
 
-#include "brief_poll.h"
-#include "library_thread.h"
-#include "time_units.h"
+#include "wire/posix/brief_poll.h"
+#include "wire/posix/library_thread.h"
+#include "wire/posix/time_units.h"
 
 #include <assert.h>
 #include <sys/eventfd.h>

@@ -11,7 +11,7 @@
 #ifndef DGRAFT_REPLICA_DISPATCHER_H
 #define DGRAFT_REPLICA_DISPATCHER_H
 
-#include "machine_stream.h"
+#include "node/state/machine_stream.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

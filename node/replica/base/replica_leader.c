@@ -1,7 +1,7 @@
 /* Decides what `leader_changed` is told (replica_state.h). A program begins its leader's work there, so this member
  * counts as the leader only when it has applied an entry of its own term, and with it all earlier ones [§6.4]. Each of
  * its terms is told, because another member may have led between two of them. */
-#include "driver_private.h"
+#include "node/driver/private/driver_private.h"
 #include "replica_state.h"
 
 static bool program_listens(const struct dgraft_replica *replica)

@@ -1,6 +1,6 @@
 /* Remembers that the program has reported its state as lost (replica_state.h). A stored state still has its bookmark, so
  * a marker file tells the next start. The driver decides when that is removed (quarantine_markers.c). */
-#include "marker_files.h"
+#include "node/directory/marker_files.h"
 #include "replica_state.h"
 
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 #ifndef REPLICA_REPLIES_H
 #define REPLICA_REPLIES_H
 
-#include "driver_private.h"
+#include "node/driver/private/driver_private.h"
 
 #define REPLY_BUCKETS 1024u
 

@@ -8,7 +8,7 @@
 #ifndef BOOTSTRAP_H
 #define BOOTSTRAP_H
 
-#include "request_kinds.h"
+#include "node/protocol/request_kinds.h"
 
 #include <dgraft/node.h>
 

@@ -1,7 +1,7 @@
 /* Repeats the lookup of a name (bootstrap_names.h). */
 #include "bootstrap_names.h"
 
-#include "time_units.h"
+#include "wire/posix/time_units.h"
 
 #include <stdio.h>
 #include <string.h>

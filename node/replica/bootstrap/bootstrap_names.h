@@ -2,7 +2,7 @@
 #ifndef BOOTSTRAP_NAMES_H
 #define BOOTSTRAP_NAMES_H
 
-#include "name_lookup.h"
+#include "node/system/name_lookup.h"
 
 struct bootstrap_name {
     const char *text;

@@ -1,11 +1,11 @@
 /* Answers members that start for the first time, or want to join (bootstrap.h). */
 #include "bootstrap.h"
-#include "driver_private.h"
-#include "replica_state.h"
-#include "reply.h"
+#include "node/driver/private/driver_private.h"
+#include "node/protocol/reply.h"
+#include "node/replica/base/replica_state.h"
+#include "wire/record/remedies.h"
 
 #include <dgraft/record.h>
-#include <remedies.h>
 
 #include <stdio.h>
 #include <stdlib.h>

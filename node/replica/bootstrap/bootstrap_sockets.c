@@ -1,9 +1,9 @@
 /* Sends and receives the datagrams of a discovery (bootstrap_sockets.h). */
 #include "bootstrap_sockets.h"
 
-#include "forks.h"
-#include "min_max.h"
-#include "time_units.h"
+#include "node/runtime/forks.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
 #include <dgraft/fragment.h>
 

@@ -10,8 +10,8 @@
 #define BOOTSTRAP_SOCKETS_H
 
 #include "bootstrap_discovery.h"
-#include "carrier.h"
-#include "node_system.h"
+#include "node/system/carrier.h"
+#include "node/system/node_system.h"
 
 #include <dgraft/sealing.h>
 

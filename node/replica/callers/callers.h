@@ -22,12 +22,12 @@
 #ifndef CALLERS_H
 #define CALLERS_H
 
-#include "caller_protocol.h"
 #include "callers_replies.h"
-#include "metrics_record.h"
-#include "replica_state.h"
-#include "reply.h"
-#include "sessions.h"
+#include "node/metrics/metrics_record.h"
+#include "node/protocol/caller_protocol.h"
+#include "node/protocol/reply.h"
+#include "node/replica/base/replica_state.h"
+#include "node/state/sessions.h"
 
 #define CALLER_REQUESTS_MAX     8192u
 #define CALLER_WAITER_BYTES_MAX 4096u /* a larger question is not kept, and runs only when it is repeated */

@@ -4,7 +4,7 @@
 #ifndef CALLERS_REPLIES_H
 #define CALLERS_REPLIES_H
 
-#include "replica_replies.h"
+#include "node/replica/base/replica_replies.h"
 
 #define CALLER_REPLIES_BYTES_MAX ((size_t)16 * 1024 * 1024)
 

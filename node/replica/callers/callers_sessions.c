@@ -1,6 +1,6 @@
 /* Callers' sessions: proposes their opening, their commands and their end, and evicts idle ones (callers.h). */
 #include "callers.h"
-#include "extra_sessions.h"
+#include "node/protocol/extra_sessions.h"
 
 _Static_assert(CALLER_SESSIONS_MAX + CALLER_OPENINGS_MAX +
                        DGRAFT_MEMBERS_MAX * (FORWARD_COMMANDS_MAX / SESSION_WINDOW + 1) <

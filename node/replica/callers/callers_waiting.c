@@ -4,7 +4,7 @@
  * confirmed one, and the state has only moved on since, even if this member has been deposed. */
 #include "callers.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #define SLICE_NS       NS_PER_MS /* then a round yields to commands */
 #define PAUSE_PER_COST 9u        /* so rounds take a tenth of the time at most */

@@ -1,7 +1,7 @@
 /* The structs of calls and the copies of their commands, which are used again and again (replica_call.h). */
-#include "library_thread.h"
 #include "replica_call.h"
-#include "sparse_memory.h"
+#include "wire/posix/library_thread.h"
+#include "wire/posix/sparse_memory.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -2,8 +2,8 @@
  *
  * The call stays in place meanwhile. A new read would get a later index, which a member that lags might never reach in
  * time, and a retry would send its command over a slow link once more. */
-#include "min_max.h"
 #include "replica_call.h"
+#include "wire/posix/min_max.h"
 
 #include <string.h>
 

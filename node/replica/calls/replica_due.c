@@ -1,6 +1,6 @@
 /* Decides when `next_due` runs, notices stalls, and proposes the command (replica_due.h). */
-#include "min_max.h"
 #include "replica_call.h"
+#include "wire/posix/min_max.h"
 
 /* A gap of more than this in the leader's service is a stall. A loaded machine causes shorter ones all the time. */
 #define STALL_NS NS_PER_S

@@ -7,8 +7,8 @@
 #ifndef REPLICA_DUE_H
 #define REPLICA_DUE_H
 
-#include "driver_private.h"
-#include "replica_state.h"
+#include "node/driver/private/driver_private.h"
+#include "node/replica/base/replica_state.h"
 
 #define REPLICA_DUE_ROOM 2048u
 _Static_assert(sizeof(struct dgraft_replica_due) <= REPLICA_DUE_ROOM, "older libraries give `next_due` no more");

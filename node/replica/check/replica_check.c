@@ -1,11 +1,11 @@
 /* The caller's side of dgraft_replica_check, and the start of the supervisor (replica_check.h). */
 #include "replica_check.h"
 
-#include "c_locale.h"
-#include "replica_call.h"
+#include "node/replica/calls/replica_call.h"
+#include "wire/posix/c_locale.h"
+#include "wire/record/remedies.h"
 
 #include <errno.h>
-#include <remedies.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

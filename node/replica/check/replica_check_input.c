@@ -1,9 +1,9 @@
 /* Collects the commands of a check, from the caller's array or from a member's files (replica_check.h). */
+#include "node/restore/stored_archive.h"
 #include "replica_check.h"
-#include "stored_archive.h"
 
-#include "marker_files.h"
-#include "time_units.h"
+#include "node/directory/marker_files.h"
+#include "wire/posix/time_units.h"
 
 #include <dgraft/stored_state.h>
 

@@ -5,10 +5,10 @@
  * independent of the machine's speed. Writes through mmap send none, so a timer is the second choice.
  *
  * The handlers call _exit, which leaves the files as SIGKILL would. */
-#include "clock.h"
 #include "replica_check.h"
+#include "wire/posix/clock.h"
 
-#include "replica_state.h"
+#include "node/replica/base/replica_state.h"
 
 #include <fcntl.h>
 #include <ftw.h>

@@ -4,8 +4,8 @@
  * supervisor can. No process outlives its parent, and none runs the caller's signal handlers or exit handlers. */
 #include "replica_check.h"
 
-#include "clock.h"
-#include "replica_state.h"
+#include "node/replica/base/replica_state.h"
+#include "wire/posix/clock.h"
 
 #include <errno.h>
 #include <signal.h>

@@ -1,6 +1,6 @@
 /* Decides what a run's outcome means, and describes it (replica_check.h). */
-#include "c_locale.h"
 #include "replica_check.h"
+#include "wire/posix/c_locale.h"
 
 #include <dgraft/feed.h>
 #include <stdarg.h>

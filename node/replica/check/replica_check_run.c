@@ -1,10 +1,10 @@
 /* One run of a check: calls the program's functions in a process of its own, and records or compares what they return
  * (replica_check.h). */
-#include "clock.h"
 #include "replica_check.h"
+#include "wire/posix/clock.h"
 
-#include "replica_call.h"
-#include "replica_save.h"
+#include "node/replica/calls/replica_call.h"
+#include "node/replica/replica_save.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,10 +1,10 @@
 /* Saves and loads the state in the process of a run (replica_check.h). Saved bytes go to the check's memory file. */
 #include "replica_check.h"
 
-#include "min_max.h"
-#include "replica_save.h"
-#include "snapshot_state.h"
-#include "write_all.h"
+#include "node/replica/replica_save.h"
+#include "node/state/snapshot_state.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/write_all.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* Opens the program's store in the process of a run, and ends its batches (replica_check.h). */
 #include "replica_check.h"
 
-#include "replica_call.h"
+#include "node/replica/calls/replica_call.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* Gives the process of a run its conditions, and notes those that this system cannot give (replica_check.h). */
 #include "replica_check.h"
 
-#include "replica_call.h"
+#include "node/replica/calls/replica_call.h"
 
 #include <langinfo.h>
 #include <locale.h>

@@ -2,12 +2,12 @@
  *
  * A backup is a copy of a file that the driver has made. The calling thread copies it through a descriptor of its own, so
  * the node neither waits for the copy, nor has to keep the file when it makes a newer one. */
-#include "c_locale.h"
-#include "draft_file.h"
-#include "file_errors.h"
-#include "file_names.h"
-#include "file_write.h"
+#include "node/state/file_write.h"
 #include "replica_operate.h"
+#include "storage/names/file_names.h"
+#include "wire/posix/c_locale.h"
+#include "wire/posix/draft_file.h"
+#include "wire/posix/file_errors.h"
 
 #include <dgraft/inspect.h>
 

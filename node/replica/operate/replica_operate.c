@@ -2,8 +2,8 @@
  * (replica_operate.h). */
 #include "replica_operate.h"
 
-#include "c_locale.h"
-#include "carrier.h"
+#include "node/system/carrier.h"
+#include "wire/posix/c_locale.h"
 
 #include <string.h>
 

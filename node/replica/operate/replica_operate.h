@@ -10,9 +10,9 @@
 #ifndef REPLICA_OPERATE_H
 #define REPLICA_OPERATE_H
 
-#include "admin_operations.h"
-#include "replica_call.h"
-#include "time_units.h"
+#include "node/admin/admin_operations.h"
+#include "node/replica/calls/replica_call.h"
+#include "wire/posix/time_units.h"
 
 /* The payload of OPERATE: a MAC u64 of all that follows, the cluster's number u64, the kind of the request that is
  * carried u64, and its payload. The MAC needs the cluster's key, so clients cannot use this request. Its `client` has

@@ -1,7 +1,7 @@
 /* Takes the operations that save the state to their end (replica_operate.h). */
-#include "driver_backup.h"
-#include "min_max.h"
+#include "node/driver/private/driver_backup.h"
 #include "replica_operate.h"
+#include "wire/posix/min_max.h"
 
 #include <unistd.h>
 

@@ -1,6 +1,6 @@
 /* Decides what a power failure leaves on the simulated disk. */
-#include "min_max.h"
 #include "sim_disk_internal.h"
+#include "wire/posix/min_max.h"
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* Passes control between the simulator and a task (sim_task.h). */
 #include "sim_task.h"
 
-#include "library_thread.h"
+#include "wire/posix/library_thread.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* What the grown library of tests/delivery/shared_library/run does with its new option: it allows 0 and 7, and shows it in the status. */
-#include "replica_state.h"
+#include "node/replica/base/replica_state.h"
 
 #include <stdio.h>
 

@@ -2,10 +2,9 @@
 #include "archive_rig.h"
 
 #include "input_reader.h"
-
-#include <driver_private.h>
-#include <file_names.h>
-#include <kv_protocol.h>
+#include "node/client/kv/kv_protocol.h"
+#include "node/driver/private/driver_private.h"
+#include "storage/names/file_names.h"
 
 enum { ARCHIVER = 1000, VALUE_BYTES_MAX = 3000 };
 

@@ -4,8 +4,7 @@
 #define ARCHIVE_RIG_H
 
 #include "small_cluster.h"
-
-#include <archiver.h>
+#include "tools/common/archive/archiver.h"
 
 struct archive_rig {
     struct small_cluster cluster;

@@ -4,9 +4,9 @@
  *
  * make_corpus_flight --kinds OUT: one event of every kind and type of message, with small numbers.
  */
-#include "flight_codec.h"
-#include "flight_format.h"
 #include "flight_small.h"
+#include "node/flight/flight_codec.h"
+#include "node/flight/flight_format.h"
 
 #include <dgraft/message_fields.h>
 #include <dgraft/record.h>

@@ -1,5 +1,5 @@
 /* Writes the first inputs of fuzz_sessions: make_corpus_sessions DIRECTORY. */
-#include <sessions.h>
+#include "node/state/sessions.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* Writes the first inputs of fuzz_snapshot: make_corpus_snapshot DIRECTORY. */
-#include <snapshot_state.h>
+#include "node/state/snapshot_state.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,8 +4,8 @@
 #include "storage_input.h"
 #include "storage_scenes.h"
 
-#include "disk_format.h"
-#include "storage_rig.h"
+#include "storage/log/disk_format.h"
+#include "tests/unit/storage/storage_rig.h"
 
 #include <stdio.h>
 #include <stdlib.h>

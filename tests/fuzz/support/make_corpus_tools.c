@@ -1,9 +1,10 @@
 /* Writes the first inputs of the tools' fuzzers: make_corpus_tools DIRECTORY, where the folders command, answer,
  * address, status and verify exist. Those of report come from make_corpus_storage. */
+#include "tools/common/kv/kv_command.h"
+
 #include <dgraft/frame.h>
 #include <dgraft/membership.h>
 #include <dgraft/record.h>
-#include <kv_command.h>
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 /* Answers requests from a script (scripted_client.h). */
 #include "scripted_client.h"
+#include "node/client/kv/kv_frontend.h"
 
 #include <dgraft/membership.h>
-#include <kv_frontend.h>
 #include <stdio.h>
 #include <time.h>
 

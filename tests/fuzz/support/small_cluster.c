@@ -1,9 +1,9 @@
 /* Runs two nodes in memory (small_cluster.h). */
 #include "small_cluster.h"
 
-#include "driver_private.h"
 #include "hostile_message.h"
 #include "input_reader.h"
+#include "node/driver/private/driver_private.h"
 
 #include <dgraft/fragment.h>
 

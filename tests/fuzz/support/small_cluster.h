@@ -2,9 +2,10 @@
 #ifndef SMALL_CLUSTER_H
 #define SMALL_CLUSTER_H
 
+#include "tests/unit/storage/memory_fs.h"
+#include "tools/common/kv/kv_store.h"
+
 #include <dgraft/driver.h>
-#include <kv_store.h>
-#include <memory_fs.h>
 
 enum { SMALL_CLUSTER = 77, SMALL_NODES = 2, SMALL_STORE = 1000 /* plus a node's id: its disk id */ };
 

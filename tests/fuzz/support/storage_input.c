@@ -1,7 +1,7 @@
 /* Turns a fuzzer's bytes into the files of a node's directory (storage_input.h). */
 #include "storage_input.h"
 
-#include "disk_format.h"
+#include "storage/log/disk_format.h"
 #include "storage_scenes.h"
 
 #include <stdio.h>

@@ -10,7 +10,7 @@
 #ifndef STORAGE_INPUT_H
 #define STORAGE_INPUT_H
 
-#include "memory_fs.h"
+#include "tests/unit/storage/memory_fs.h"
 
 enum { STORAGE_INPUT_FILES = 7, STORAGE_INPUT_FILE_BYTES = 65536 };
 enum { STORAGE_INPUT_FIX = 1, STORAGE_INPUT_MISSING_STATE = 2, STORAGE_INPUT_SCENE = 4 };

@@ -1,7 +1,7 @@
 /* Writes the directories that inputs can start from (storage_scenes.h). */
 #include "storage_scenes.h"
 
-#include "storage_rig.h"
+#include "tests/unit/storage/storage_rig.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 #ifndef STORAGE_SCENES_H
 #define STORAGE_SCENES_H
 
-#include "memory_fs.h"
+#include "tests/unit/storage/memory_fs.h"
 
 enum { STORAGE_SCENES = 11 };
 

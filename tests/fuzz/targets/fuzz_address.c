@@ -1,7 +1,7 @@
 /* Text as an address to send to, and an address as text. Input: flags (bit 0: the rest is an address's bytes, as a
  * carrier might hand them over), then the text. Hosts are looked for in no network: numeric_hosts.h.
  */
-#include "numeric_hosts.h"
+#include "tests/fuzz/support/numeric_hosts.h"
 
 #include <dgraft/transport.h>
 

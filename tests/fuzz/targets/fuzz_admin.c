@@ -5,8 +5,8 @@
  *   1 byte   size; then the payload, which is also the name of the cluster
  *
  * The status is valid JSON whatever that name is, and the driver gets only well-formed changes and transfers. */
-#include "exact_copy.h"
-#include "fake_driver.h"
+#include "tests/fuzz/support/exact_copy.h"
+#include "tests/unit/node/admin/fake_driver.h"
 
 #include <dgraft/admin.h>
 

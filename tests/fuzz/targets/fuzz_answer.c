@@ -12,14 +12,14 @@
  * refusals of calls. The size of the input chooses the client's mode.
  * What a request ends with is what its kind allows, and everything that is kept of an answer lies within it.
  */
-#include "numeric_hosts.h"
+#include "node/client/caller/caller_request.h"
+#include "node/client/client_state.h"
+#include "node/client/kv/kv_frontend.h"
+#include "tests/fuzz/support/numeric_hosts.h"
+#include "tools/common/kv/kv_command.h"
 
-#include <caller_request.h>
-#include <client_state.h>
 #include <dgraft/record.h>
 #include <dgraft/session_entry.h>
-#include <kv_command.h>
-#include <kv_frontend.h>
 
 #include <netdb.h>
 #include <stdlib.h>

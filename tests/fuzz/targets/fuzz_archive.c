@@ -7,13 +7,13 @@
  * length of a folder's name that the last bytes of the input spell. Entry 0 restores to the end.
  *
  * Nothing is written. Unless checksums were corrected, a restore gives the state that the intact archive gives. */
-#include "archive_rig.h"
-#include "input_reader.h"
-#include "printable_stream.h"
-#include "storage_input.h"
+#include "tests/fuzz/support/archive_rig.h"
+#include "tests/fuzz/support/input_reader.h"
+#include "tests/fuzz/support/printable_stream.h"
+#include "tests/fuzz/support/storage_input.h"
+#include "tools/raftctl/inspect/inspect_archive.h"
 
 #include <dgraft/stored_state.h>
-#include <inspect_archive.h>
 
 enum { FILES_MAX = 48, CUT = 255, REMOVED = 254, REPLACED = 253, FIX = 1, BY_TIME = 2 };
 

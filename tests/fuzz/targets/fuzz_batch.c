@@ -2,8 +2,8 @@
  * writes itself again to the same header. Input: flags (bit 0: make the checksums right), then bytes from the end of
  * the header's block on.
  */
-#include "segment_scan.h"
-#include "storage_input.h"
+#include "storage/log/segment_scan.h"
+#include "tests/fuzz/support/storage_input.h"
 
 #include <stdlib.h>
 #include <string.h>

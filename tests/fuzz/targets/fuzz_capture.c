@@ -2,11 +2,11 @@
  * a sentence that says why it has no packets; packets are counted once each. Each datagram is also shown after it was
  * sealed with a key that the decoder has.
  */
-#include "exact_copy.h"
-#include "printable_stream.h"
-#include "scratch_folder.h"
+#include "tests/fuzz/support/exact_copy.h"
+#include "tests/fuzz/support/printable_stream.h"
+#include "tests/fuzz/support/scratch_folder.h"
+#include "tools/raftctl/decode/decode_datagram.h"
 
-#include <decode_datagram.h>
 #include <pcap/pcap.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,12 +1,12 @@
 /* raftctl's commands get any answers from their servers. The first byte of the input chooses the command line, and the
  * rest is the script of scripted_client.h. Each command ends, and prints no control characters, except in values. */
-#include "printable_stream.h"
-#include "scratch_folder.h"
-#include "scripted_client.h"
+#include "tests/fuzz/support/printable_stream.h"
+#include "tests/fuzz/support/scratch_folder.h"
+#include "tests/fuzz/support/scripted_client.h"
+#include "tools/raftctl/common/commands.h"
+#include "tools/raftctl/store/store_change.h"
 
-#include <commands.h>
 #include <dgraft/kv.h>
-#include <store_change.h>
 
 enum { WORDS_MAX = 3 };
 

@@ -3,11 +3,10 @@
  * from 128 on are none of the store's: their payload is shown as that of a membership. With 64 in its tag a command
  * comes from a session, which is not part of the payload then. The commands have version 2 from the second entry on.
  */
-#include "exact_copy.h"
-
-#include <inspect_hint.h>
-#include <kv_command.h>
-#include <kv_store.h>
+#include "tests/fuzz/support/exact_copy.h"
+#include "tools/common/kv/kv_command.h"
+#include "tools/common/kv/kv_store.h"
+#include "tools/raftctl/inspect/inspect_hint.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,10 +1,10 @@
 /* A configuration file. The same bytes are also read as a duration, a size and a mistyped name. */
-#include "input_reader.h"
+#include "tests/fuzz/support/input_reader.h"
+#include "tools/common/cli/cli_amount.h"
+#include "tools/common/cli/cli_config.h"
+#include "tools/common/cli/cli_nearest.h"
 #include <sanitizer/asan_interface.h>
 
-#include <cli_amount.h>
-#include <cli_config.h>
-#include <cli_nearest.h>
 #include <setjmp.h>
 #include <stdarg.h>
 

@@ -7,10 +7,9 @@
  *   3     the same from raftd
  *
  * The first byte chooses the watch's mode, and after how many events its visitor stops. */
-#include "exact_copy.h"
-#include "input_reader.h"
-
-#include <kv_watch.h>
+#include "node/client/kv/kv_watch.h"
+#include "tests/fuzz/support/exact_copy.h"
+#include "tests/fuzz/support/input_reader.h"
 
 static struct dgraft_feed_cursor cursor;
 static unsigned events_left;

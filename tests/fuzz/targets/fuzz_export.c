@@ -1,7 +1,7 @@
 /* Any bytes as the input of `raftctl load --json`. Each pair that is accepted is a valid PUT. */
-#include <kv_command.h>
-#include <kv_protocol.h>
-#include <load_json.h>
+#include "node/client/kv/kv_protocol.h"
+#include "tools/common/kv/kv_command.h"
+#include "tools/raftctl/store/load_json.h"
 
 #include <stdlib.h>
 

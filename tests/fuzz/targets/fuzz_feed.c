@@ -10,9 +10,9 @@
  *   6, 7  time passes, 50 ms for each variant
  *
  * No answer goes beyond the commit index, and whatever the archiver has received, its folders have no damage. */
-#include "archive_rig.h"
-#include "exact_copy.h"
-#include "input_reader.h"
+#include "tests/fuzz/support/archive_rig.h"
+#include "tests/fuzz/support/exact_copy.h"
+#include "tests/fuzz/support/input_reader.h"
 
 static struct {
     bool is_due;

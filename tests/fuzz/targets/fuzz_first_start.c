@@ -6,8 +6,8 @@
  *   2 bytes  size; then the datagram, or the answer's payload
  *
  * An outcome never changes, an initial list belongs to its cluster, and the explanation is printable. */
-#include "bootstrap_discovery.h"
-#include "exact_copy.h"
+#include "node/replica/bootstrap/bootstrap_discovery.h"
+#include "tests/fuzz/support/exact_copy.h"
 
 #include <dgraft/record.h>
 

@@ -7,17 +7,16 @@
  *   3   {255 to repeat u8, offset / 4 u16, damage u8}, then records as above. The recorder writes their events, and the file is
  *       damaged at the offset: 0 not at all, 255 truncated. An undamaged file replays without a difference
  */
-#include "exact_copy.h"
-#include "flight_codec.h"
-#include "flight_format.h"
-#include "flight_small.h"
-#include "printable_stream.h"
+#include "node/flight/flight_codec.h"
+#include "node/flight/flight_format.h"
+#include "tests/fuzz/support/exact_copy.h"
+#include "tests/fuzz/support/flight_small.h"
+#include "tests/fuzz/support/printable_stream.h"
+#include "tests/unit/storage/memory_fs.h"
+#include "tools/raftctl/replay/replay_view.h"
 
 #include <dgraft/flight.h>
 #include <dgraft/record.h>
-
-#include <memory_fs.h>
-#include <replay_view.h>
 
 #include <setjmp.h>
 #include <signal.h>

@@ -10,12 +10,11 @@
  *   3  the oldest command ends, or the leader changes    7  ABOUT, or a poll of the members' versions
  *
  * Each command ends once, and all frames and records that the node makes are valid. */
-#include "exact_copy.h"
-#include "input_reader.h"
-#include "peers_parts.h"
-#include "small_cluster.h"
-
-#include <driver_top.h>
+#include "node/driver/driver_top.h"
+#include "node/driver/peers/peers_parts.h"
+#include "tests/fuzz/support/exact_copy.h"
+#include "tests/fuzz/support/input_reader.h"
+#include "tests/fuzz/support/small_cluster.h"
 
 enum { COMMANDS = 16, ITEMS_BYTES = 256 };
 

@@ -7,7 +7,7 @@
  *   2 bytes  of a datagram: its size; then its bytes. Of a piece: its number. Of an acknowledgement: so many have come,
  *            and a byte of the bits behind them
  */
-#include "exact_copy.h"
+#include "tests/fuzz/support/exact_copy.h"
 
 #include <dgraft/fragment.h>
 #include <dgraft/record.h>

@@ -1,7 +1,6 @@
 /* A command line that may ask for the help of a subcommand. Input: words that each end with a zero byte or a space. */
-#include "input_reader.h"
-
-#include <cli_parse.h>
+#include "tests/fuzz/support/input_reader.h"
+#include "tools/common/cli/cli_parse.h"
 
 enum { WORDS_MAX = 16 };
 

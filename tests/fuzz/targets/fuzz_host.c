@@ -1,8 +1,8 @@
 /* The host of docs/examples/core/host. The input gets a right checksum, and is then a packet, and a record at the end of
  * the journal. A packet that is accepted is encoded again as the same bytes. */
-#include "host.h"
-#include "host_bytes.h"
-#include "host_codec.h"
+#include "docs/examples/core/host/host.h"
+#include "docs/examples/core/host/host_bytes.h"
+#include "docs/examples/core/host/host_codec.h"
 
 #include <stdlib.h>
 #include <string.h>

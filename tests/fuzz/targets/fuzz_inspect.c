@@ -1,5 +1,5 @@
 /* Any directory, and each file of it alone: findings, no crash; nothing is written. */
-#include "storage_input.h"
+#include "tests/fuzz/support/storage_input.h"
 
 #include <dgraft/inspect.h>
 #include <stdlib.h>

@@ -8,13 +8,13 @@
  *   3  sends one chunk: offset / 8 u8, size u8
  *
  * The commit index never falls, and an unchanged snapshot that is sent to a new node is installed with its value. */
-#include "hostile_message.h"
-#include "input_reader.h"
-#include "small_cluster.h"
+#include "node/state/snapshot_state.h"
+#include "tests/fuzz/support/hostile_message.h"
+#include "tests/fuzz/support/input_reader.h"
+#include "tests/fuzz/support/small_cluster.h"
+#include "tools/common/kv/kv_snapshot.h"
 
 #include <errno.h>
-#include <kv_snapshot.h>
-#include <snapshot_state.h>
 
 static struct small_cluster cluster;
 static struct small_node *const node = &cluster.nodes[0];

@@ -2,11 +2,12 @@
  * Both say the same; what is refused changes nothing, what is accepted is written again as long as it was, but for the
  * records that loading skips, and gives the same store, and that goes on.
  */
+#include "node/state/snapshot_state.h"
+#include "tools/common/kv/kv_command.h"
+#include "tools/common/kv/kv_snapshot.h"
+#include "tools/common/kv/kv_store.h"
+
 #include <dgraft/record.h>
-#include <kv_command.h>
-#include <kv_snapshot.h>
-#include <kv_store.h>
-#include <snapshot_state.h>
 
 #include <stdlib.h>
 #include <string.h>

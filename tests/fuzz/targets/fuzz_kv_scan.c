@@ -1,11 +1,10 @@
 /* Any bytes as the store in a snapshot's file, after a byte that says whether the digest is wrong. If raftd can load the
  * store, kv_scan finds the same pairs; with a wrong digest, it fails. */
-#include "input_reader.h"
-
-#include <kv_scan.h>
-#include <kv_snapshot.h>
-#include <memory_fs.h>
-#include <snapshot_state.h>
+#include "node/state/snapshot_state.h"
+#include "tests/fuzz/support/input_reader.h"
+#include "tests/unit/storage/memory_fs.h"
+#include "tools/common/kv/kv_scan.h"
+#include "tools/common/kv/kv_snapshot.h"
 
 static void check_outcome(void *context, struct dgraft_position position, enum kv_outcome outcome)
 {

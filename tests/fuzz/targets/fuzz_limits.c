@@ -1,6 +1,6 @@
 /* The kernel's files from which raftd reads its memory limits. Input: the texts of the files below, separated by zero
  * bytes. */
-#include "raftd_memory.h"
+#include "tools/raftd/raftd_memory.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -6,9 +6,8 @@
  *   4       a deposed leader's write     7  raftctl log begins, or polls
  *
  * An outcome that it prints is the one that raftd's store found. */
-#include "input_reader.h"
-
-#include <log_rig.h>
+#include "tests/fuzz/support/input_reader.h"
+#include "tests/unit/tools/log_rig.h"
 
 enum { ENTRIES_MAX = 256 };
 

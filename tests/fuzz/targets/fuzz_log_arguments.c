@@ -1,8 +1,8 @@
 /* The texts that users give to raftctl log: a time, a list of kinds, a decoder's command, and a text to search for. Each
  * input is tried as all of them. */
-#include <cli_when.h>
-#include <log_decoder.h>
-#include <log_grep.h>
+#include "tools/common/cli/time/cli_when.h"
+#include "tools/raftctl/log/log_decoder.h"
+#include "tools/raftctl/log/log_grep.h"
 
 #include <stdlib.h>
 #include <string.h>

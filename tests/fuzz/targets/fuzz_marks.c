@@ -1,7 +1,7 @@
 /* The marks of a directory: what is accepted is printable, and is written again as the same bytes. */
-#include "apply_marker.h"
-#include "marker_files.h"
-#include "replica_state.h"
+#include "node/directory/apply_marker.h"
+#include "node/directory/marker_files.h"
+#include "node/replica/base/replica_state.h"
 
 #include <dgraft/record.h>
 #include <stdlib.h>

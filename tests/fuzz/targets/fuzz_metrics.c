@@ -1,10 +1,10 @@
 /* Merges two texts of any content, separated by the first zero byte. The result must read back unchanged and complete. */
-#include "exact_copy.h"
-#include "printable_stream.h"
+#include "tests/fuzz/support/exact_copy.h"
+#include "tests/fuzz/support/printable_stream.h"
+#include "tools/common/metrics/metrics_merge.h"
+#include "tools/common/metrics/slow.h"
 
 #include <assert.h>
-#include <metrics_merge.h>
-#include <slow.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>

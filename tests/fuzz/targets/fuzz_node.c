@@ -13,10 +13,10 @@
  * does not fall, and entries are applied in order and once; memory is bounded; the rules that the core itself checks
  * hold.
  */
-#include "hostile_message.h"
+#include "tests/fuzz/support/hostile_message.h"
+#include "tests/unit/storage/memory_fs.h"
 
 #include <dgraft/driver.h>
-#include <memory_fs.h>
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* Any directory: opening it gives a store or a reason, never a crash. What was opened can be read from end to end, is
  * opened again to the same, and inspection calls the same directories damaged.
  */
-#include "storage_input.h"
+#include "tests/fuzz/support/storage_input.h"
 
 #include <dgraft/inspect.h>
 #include <dgraft/storage.h>

@@ -1,8 +1,8 @@
 /* The relay's filter. The input is tried as a datagram, and as a message in fragments, with the checksums of its frames
  * made to fit. In whatever passes, a member's own decoders must find nothing but a client's request. */
-#include "fragment_format.h"
-#include "input_reader.h"
-#include "tcp_relay.h"
+#include "tests/fuzz/support/input_reader.h"
+#include "wire/fragments/fragment_format.h"
+#include "wire/transport/tcp/tcp_relay.h"
 
 #include <dgraft/frame.h>
 #include <dgraft/sealing.h>

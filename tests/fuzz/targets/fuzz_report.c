@@ -2,11 +2,10 @@
  * ways agree. Input: storage_input.h; bit 3 of flags: all rows, payloads
  * as the two bits above say, from the index in the two above those.
  */
-#include "printable_stream.h"
-#include "storage_input.h"
-
-#include <inspect_view.h>
-#include <log_show.h>
+#include "tests/fuzz/support/printable_stream.h"
+#include "tests/fuzz/support/storage_input.h"
+#include "tools/raftctl/inspect/inspect_view.h"
+#include "tools/raftctl/log/log_show.h"
 
 #include <stdlib.h>
 

@@ -9,21 +9,21 @@
  * too; bits 2 to 6, the entry to go back to; bit 7, that limit is a time.
  *
  * Unless checksums were corrected, every key that is rescued has a value that was stored under it. */
-#include "input_reader.h"
-#include "printable_stream.h"
-#include "scratch_folder.h"
-#include "small_cluster.h"
-#include "storage_input.h"
+#include "node/client/kv/kv_protocol.h"
+#include "node/directory/moved_members.h"
+#include "node/state/snapshot_state.h"
+#include "tests/fuzz/support/input_reader.h"
+#include "tests/fuzz/support/printable_stream.h"
+#include "tests/fuzz/support/scratch_folder.h"
+#include "tests/fuzz/support/small_cluster.h"
+#include "tests/fuzz/support/storage_input.h"
+#include "tools/common/kv/kv_owner.h"
+#include "tools/common/kv/kv_snapshot.h"
+#include "tools/raftctl/backup/backup_check.h"
+#include "tools/raftctl/format/format_damaged.h"
 
-#include <backup_check.h>
 #include <dgraft/node.h>
 #include <dgraft/restore.h>
-#include <format_damaged.h>
-#include <kv_owner.h>
-#include <kv_protocol.h>
-#include <kv_snapshot.h>
-#include <moved_members.h>
-#include <snapshot_state.h>
 
 enum { STATE, SNAPSHOT, MOVED, SEGMENTS, BACKUP = 8, FILES = 9, FILE_BYTES = 20480 };
 enum { KEYS = 24, VALUE_BYTES = 150 };

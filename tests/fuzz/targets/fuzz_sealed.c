@@ -7,7 +7,7 @@
  *
  * The kind divided by KIND_TOTAL chooses a client's key.
  */
-#include "seal_ciphers.h"
+#include "wire/sealing/seal_ciphers.h"
 
 #include <dgraft/record.h>
 

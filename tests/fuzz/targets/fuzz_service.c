@@ -14,14 +14,13 @@
  *   7     time passes, 40 ms for each variant; with variant 0 the node pauses or continues
  *
  * The stores stay equal, every proposal is answered once, and all that the nodes send is valid. */
-#include "input_reader.h"
-#include "small_cluster.h"
-
-#include <driver_private.h>
-#include <kv_protocol.h>
-#include <kv_service.h>
-#include <replica_call.h>
-#include <replica_top.h>
+#include "node/client/kv/kv_protocol.h"
+#include "node/driver/private/driver_private.h"
+#include "node/replica/calls/replica_call.h"
+#include "node/replica/replica_top.h"
+#include "tests/fuzz/support/input_reader.h"
+#include "tests/fuzz/support/small_cluster.h"
+#include "tools/common/kv/kv_service.h"
 
 enum { PROPOSALS = 12, FRAME_BYTES = 1400 };
 

@@ -1,7 +1,8 @@
 /* The table of sessions in a snapshot, of any bytes: as they come, and with a checksum that fits. What is accepted is
  * written again alike, and can be used. */
+#include "node/state/sessions.h"
+
 #include <dgraft/record.h>
-#include <sessions.h>
 
 #include <stdlib.h>
 #include <string.h>

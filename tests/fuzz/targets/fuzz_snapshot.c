@@ -1,10 +1,11 @@
 /* What a snapshot's bytes are, of any bytes: as a leader sends them, with a digest that fits. What is accepted is
  * written again alike; the members alone are read the same. With the sessions' checksum made to fit, too: fuzzing would
  * never find it. */
+#include "node/directory/session_cache.h"
+#include "node/state/snapshot_loader.h"
+#include "node/state/snapshot_state.h"
+
 #include <dgraft/record.h>
-#include <session_cache.h>
-#include <snapshot_loader.h>
-#include <snapshot_state.h>
 
 #include <stdlib.h>
 #include <string.h>

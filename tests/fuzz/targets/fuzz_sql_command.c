@@ -1,10 +1,10 @@
 /* Commands of replicated SQLite change the file as they change an array, and leave an open view as it was.
  *
  * The input is a series of commands, each after its size in two bytes. */
-#include "input_reader.h"
-#include "scratch_folder.h"
-#include "sql_directory.h"
-#include "sql_program.h"
+#include "tests/fuzz/support/input_reader.h"
+#include "tests/fuzz/support/scratch_folder.h"
+#include "tools/sqlite/program/sql_program.h"
+#include "tools/sqlite/state/sql_directory.h"
 
 #define BLOCKS 8u
 

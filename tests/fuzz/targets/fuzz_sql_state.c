@@ -1,9 +1,9 @@
 /* A saved state of replicated SQLite that loads is saved with the same bytes, and survives a checkpoint. The input is
  * also tried as a checkpoint. It continues with zeros, which are valid blocks. */
-#include "input_reader.h"
-#include "min_max.h"
-#include "scratch_folder.h"
-#include "sql_directory.h"
+#include "tests/fuzz/support/input_reader.h"
+#include "tests/fuzz/support/scratch_folder.h"
+#include "tools/sqlite/state/sql_directory.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <fcntl.h>

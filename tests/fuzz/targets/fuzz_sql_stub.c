@@ -1,8 +1,8 @@
 /* A stub file of replicated SQLite that parses has the same settings after it is written again. The input is also tried
  * as a value from a URI. */
-#include "input_reader.h"
-#include "scratch_folder.h"
-#include "sql_stub.h"
+#include "tests/fuzz/support/input_reader.h"
+#include "tests/fuzz/support/scratch_folder.h"
+#include "tools/sqlite/member/sql_stub.h"
 
 #include <string.h>
 #include <unistd.h>

@@ -1,8 +1,8 @@
 /* A WAL file that `dgraft-sqlite import` checks. If its beginning hides a commit, so does the whole file. Its last bytes
  * are also tried as the index. */
-#include "input_reader.h"
-#include "scratch_folder.h"
-#include "sql_wal.h"
+#include "tests/fuzz/support/input_reader.h"
+#include "tests/fuzz/support/scratch_folder.h"
+#include "tools/sqlite/program/sql_wal.h"
 
 #include <stdio.h>
 

@@ -1,8 +1,8 @@
 /* Four slots of any bytes: what is accepted writes itself again to the same bytes, and the choice among them is one of
  * those that can be read. Input: flags (bit 0: make the checksums right), then the first 160 bytes of each slot.
  */
-#include "disk_format.h"
-#include "recovery_table.h"
+#include "storage/log/disk_format.h"
+#include "storage/recovery/recovery_table.h"
 
 #include <stdlib.h>
 #include <string.h>

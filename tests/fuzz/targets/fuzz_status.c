@@ -2,12 +2,11 @@
  * up to four texts with a zero between them, one for each server. What the first two said counts as an earlier look,
  * too.
  */
-#include "exact_copy.h"
-#include "printable_stream.h"
-
-#include <http_state.h>
-#include <slow.h>
-#include <status_verdict.h>
+#include "tests/fuzz/support/exact_copy.h"
+#include "tests/fuzz/support/printable_stream.h"
+#include "tools/common/http/http_state.h"
+#include "tools/common/metrics/slow.h"
+#include "tools/common/status/status_verdict.h"
 
 #include <stdlib.h>
 #include <string.h>

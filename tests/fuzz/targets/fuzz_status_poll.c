@@ -1,8 +1,8 @@
 /* The status of a server, as a client of kv.h reads it. If Jansson accepts the text, too, both must find the same
  * addresses. */
-#include "input_reader.h"
+#include "node/client/client_cluster.h"
+#include "tests/fuzz/support/input_reader.h"
 
-#include <client_cluster.h>
 #include <jansson.h>
 
 static void compare_member(const struct report_member *member, const json_t *members)

@@ -1,8 +1,8 @@
 /* The reader of a TCP stream, on a pair of sockets. Input: flags (bit 0: the accepting end; the others: how many
  * datagrams to take at once), then the stream in pieces, each with its size. A plain reader of the whole stream says
  * which datagrams may come, and whether the link must end. */
-#include "input_reader.h"
-#include "tcp_links.h"
+#include "tests/fuzz/support/input_reader.h"
+#include "wire/transport/tcp/tcp_links.h"
 
 #include <sys/socket.h>
 

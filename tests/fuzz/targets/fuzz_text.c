@@ -4,23 +4,23 @@
  *   1  as a key file
  *   2  and above: as the arguments of a command, separated by zeros. They are parsed, and the command does not run,
  *      so a command must not open its files in its argp parser. */
-#include "input_reader.h"
-#include "scratch_folder.h"
+#include "node/client/host/client_host.h"
+#include "node/directory/marker_files.h"
+#include "tests/fuzz/support/input_reader.h"
+#include "tests/fuzz/support/scratch_folder.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_number.h"
+#include "tools/common/http/http_address.h"
+#include "tools/raftctl/common/commands.h"
 
-#include <cli_escape.h>
-#include <cli_number.h>
-#include <client_host.h>
-#include <commands.h>
 #include <dgraft/membership.h>
 #include <dgraft/sealing.h>
 #include <errno.h>
-#include <http_address.h>
-#include <marker_files.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
 #ifdef FUZZ_BUS
-#include <bus_parts.h>
+#include "wire/transport/nng/bus_parts.h"
 #endif
 
 enum { WHY_BYTES = 400, WORDS_MAX = 12, PARSERS_MAX = 5 };

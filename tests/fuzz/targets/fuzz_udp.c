@@ -11,13 +11,13 @@
  *   5  the receiver releases what it has kept
  *
  * Datagrams are handed on unchanged, an answer is never larger than its cause, and only the token closes a port. */
-#include "fake_sockets.h"
-#include "input_reader.h"
+#include "tests/fuzz/support/fake_sockets.h"
+#include "tests/fuzz/support/input_reader.h"
+#include "wire/transport/udp/udp_parts.h"
 
 #include <dgraft/sealing.h>
 #include <errno.h>
 #include <netinet/udp.h>
-#include <udp_parts.h>
 
 enum { KEPT_MAX = 512, PROBE_BYTES = 32 };
 

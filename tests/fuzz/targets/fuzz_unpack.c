@@ -1,11 +1,11 @@
 /* A file on standard input or at a path, as raftctl unpacks it. Any bytes give a reason, or paths that can be read to their end.
  * Random changes never fit a checksum, so those of tar's headers are corrected, unless they begin with '!'. An archive of an odd size
  * is then compressed. */
-#include "exact_copy.h"
+#include "tests/fuzz/support/exact_copy.h"
+#include "tools/raftctl/input/input_files.h"
+#include "tools/raftctl/input/input_store.h"
+#include "tools/raftctl/input/input_unpack.h"
 
-#include <input_files.h>
-#include <input_store.h>
-#include <input_unpack.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>

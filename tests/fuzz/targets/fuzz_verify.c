@@ -7,13 +7,13 @@
  * times 8 + 0 `state`, 1 to 6 segments, 7 the snapshot. A size of 255 cuts the file at the offset, 254 takes it away.
  * Bit 0 of flags: checksums in segments are made right afterwards. Bit 1: only two directories are named.
  */
-#include "directory_rig.h"
-#include "printable_stream.h"
-#include "storage_input.h"
+#include "tests/fuzz/support/printable_stream.h"
+#include "tests/fuzz/support/storage_input.h"
+#include "tests/unit/tools/directory_rig.h"
+#include "tools/raftctl/verify/verify_view.h"
 
 #include <stdlib.h>
 #include <string.h>
-#include <verify_view.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,7 +1,7 @@
 /* Ongaro's dissertation, chapter 3, leader election and terms: one test per rule, in its own words where they are
  * short.
  */
-#include "core_cluster.h"
+#include "tests/unit/core/core_cluster.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* Ongaro's dissertation, chapter 3, log replication and safety: one test per rule. */
-#include "core_cluster.h"
+#include "tests/unit/core/core_cluster.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* Chapter 4: changes of the membership, each rule under the number of its section. */
-#include "core_rig.h"
+#include "tests/unit/core/core_rig.h"
 
 #include <criterion/criterion.h>
 

@@ -1,7 +1,7 @@
 /* Ongaro's dissertation, section 3.5 where followers fall behind, and section 10.2: the leader's disk in parallel,
  * batches and pipelines.
  */
-#include "core_rig.h"
+#include "tests/unit/core/core_rig.h"
 
 #include <criterion/criterion.h>
 

@@ -1,5 +1,5 @@
 /* Ongaro's dissertation, section 9.6: preventing disruptions when a server rejoins. */
-#include "core_cluster.h"
+#include "tests/unit/core/core_cluster.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* Ongaro's dissertation, sections 6.2 and 6.4: requests find the leader, and reads do without the log. */
-#include "core_rig.h"
+#include "tests/unit/core/core_rig.h"
 
 #include <criterion/criterion.h>
 

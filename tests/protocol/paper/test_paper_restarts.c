@@ -1,5 +1,5 @@
 /* Ongaro's dissertation, sections 3.6.3 to 3.8: what is committed stays so, across crashes and restarts. */
-#include "core_cluster.h"
+#include "tests/unit/core/core_cluster.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

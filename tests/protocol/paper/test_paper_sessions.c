@@ -1,5 +1,5 @@
 /* §6.3, implementing linearizable semantics: clients' sessions, over three real drivers in one thread. */
-#include "temp_directory.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/node.h>
 

@@ -1,6 +1,6 @@
 /* Ongaro's dissertation, chapter 5, log compaction: one test per rule of its beginning and of section 5.1. */
-#include "core_cluster.h"
-#include "core_snapshot_rig.h"
+#include "tests/unit/core/core_cluster.h"
+#include "tests/unit/core/core_snapshot_rig.h"
 
 #include <criterion/criterion.h>
 

@@ -1,5 +1,5 @@
 /* Ongaro's dissertation, sections 3.9 and 3.10: timing, and how leadership is handed over. */
-#include "core_cluster.h"
+#include "tests/unit/core/core_cluster.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* sqlsim_stall [forged]: runs a seed of SQLite's simulator in which a client never finishes. With an argument, the last
  * reads also lack a transaction, which must then be the finding. The linker puts these functions in place. */
-#include "sqlsim_history.h"
+#include "tools/lab/sqlsim/sqlsim_history.h"
 
 #include <string.h>
 

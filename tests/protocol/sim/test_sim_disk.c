@@ -1,5 +1,5 @@
 /* The simulated disk loses what was not synced, and nothing else. */
-#include "sim_disk.h"
+#include "node/testing/sim/sim_disk.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

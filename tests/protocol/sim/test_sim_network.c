@@ -1,5 +1,5 @@
 /* The simulated network loses, delays, repeats and damages datagrams as planned. */
-#include "sim_network.h"
+#include "node/testing/sim/sim_network.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "sim_run.h"
+#include "tools/lab/sim/sim_run.h"
 
 #include <criterion/criterion.h>
 

@@ -1,6 +1,7 @@
 /* kv_pauses KEYS: the longest step of raftd's store while it grows, writes a snapshot, loads one, and frees the store
  * that this replaces. For docs/performance.md. */
-#include <kv_snapshot.h>
+#include "tools/common/kv/kv_snapshot.h"
+
 #include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>

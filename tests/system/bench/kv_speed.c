@@ -3,8 +3,9 @@
  * one request under way; values have 128 bytes, and there are 10,000 keys. kv_speed.sh starts a cluster for it.
  *
  *     kv_speed LEADER THREADS */
+#include "node/client/kv/kv_frontend.h"
+
 #include <dgraft/kv.h>
-#include <kv_frontend.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>

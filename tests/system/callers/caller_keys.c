@@ -2,10 +2,11 @@
  *
  *     caller_keys make NAME        writes NAME.cluster and NAME.callers
  *     caller_keys try FILE SERVER  checks that, of the requests that are not calls, the key allows the brief status only */
+#include "node/client/kv/kv_frontend.h"
+#include "node/protocol/request_kinds.h"
+#include "tests/support/harness.h"
+
 #include <dgraft/sealing.h>
-#include <harness.h>
-#include <kv_frontend.h>
-#include <request_kinds.h>
 #include <string.h>
 
 static void write_key(const char *name, const char *suffix, const struct dgraft_key *key)

@@ -1,7 +1,8 @@
 /* One lasting client of kv.h: `kv_writer SERVERS`. It stores each line of its input as a key, and answers "done" or with
  * the reason. */
+#include "tests/support/harness.h"
+
 #include <dgraft/kv.h>
-#include <harness.h>
 #include <stdio.h>
 #include <string.h>
 

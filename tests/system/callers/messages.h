@@ -10,7 +10,8 @@
 #ifndef CALLERS_MESSAGES_H
 #define CALLERS_MESSAGES_H
 
-#include <harness.h>
+#include "tests/support/harness.h"
+
 #include <stdbool.h>
 #include <string.h>
 

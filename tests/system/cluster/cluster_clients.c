@@ -7,9 +7,8 @@
  * SIGTERM, and by itself after SECONDS_MAX. The environment's DGRAFT_KEY names the clients' key file, where there is
  * one.
  */
-#include "harness.h"
-
-#include <kv_frontend.h>
+#include "node/client/kv/kv_frontend.h"
+#include "tests/support/harness.h"
 
 #include <inttypes.h>
 #include <pthread.h>

@@ -1,7 +1,7 @@
 /* cluster_history HISTORY: whether what cluster_clients wrote down is linearizable, key by key. Exit code 1 when not,
  * and a line that says where. */
-#include "harness.h"
 #include "key_history.h"
+#include "tests/support/harness.h"
 
 #include <inttypes.h>
 #include <stdbool.h>

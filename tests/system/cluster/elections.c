@@ -4,8 +4,8 @@
  * leader is killed with SIGKILL, at a moment drawn from the seed; the time runs until another node has led and
  * committed a command of its own. The dead node is started again while the other clusters are measured. Prints the
  * median, the 99th percentile and the extremes of COUNT elections (1 to 10,000) for each transport. */
-#include "harness_members.h"
-#include "temp_directory.h"
+#include "tests/support/harness_members.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/node.h>
 

@@ -2,7 +2,7 @@
  *
  * When the term of its commands changes, it prints "pause MICROSECONDS", the longest time between two results since it
  * printed "ready". */
-#include "harness.h"
+#include "tests/support/harness.h"
 
 #include <dgraft/replica.h>
 

@@ -2,7 +2,7 @@
  *
  * It prints "leader ID" when the cluster works. After SIGUSR1 it submits COMMANDS async commands at once, and a large one
  * among them. It prints "passed" if all were done in order, in one term, and the log holds each once. */
-#include "harness.h"
+#include "tests/support/harness.h"
 
 #include <dgraft/replica.h>
 

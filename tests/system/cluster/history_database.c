@@ -1,7 +1,7 @@
 /* Keeps the state of history_member.c in SQLite, and stages faults inside its functions (history_database.h). */
 #include "history_database.h"
 
-#include "harness.h"
+#include "tests/support/harness.h"
 
 #include <inttypes.h>
 #include <signal.h>

@@ -17,8 +17,8 @@
  *
  * With HISTORY_SQLITE the state is in a database (history_database.h), and large results are replies.
  * HISTORY_CARRIER names a carrier. */
-#include "harness.h"
 #include "history_database.h"
+#include "tests/support/harness.h"
 
 #include <dgraft/replica.h>
 

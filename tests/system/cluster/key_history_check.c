@@ -1,7 +1,7 @@
 /* The checker of clients' histories finds what is wrong, and nothing else: a table of fixed histories, and then many
  * small ones drawn by chance, of which all orders are tried one by one. */
-#include "harness.h"
 #include "key_history.h"
+#include "tests/support/harness.h"
 
 #include <stdbool.h>
 #include <string.h>

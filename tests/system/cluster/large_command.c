@@ -1,8 +1,8 @@
 /* large_command RELAY [LOSS...]: three nodes commit a command of 16 MiB through a relay that loses so many percent of
  * all datagrams (1, 5 and 20 unless said otherwise), repeats and reorders 1 % and takes 0.5 ms. Says how long each
  * took, and how many bytes were sent for each byte that a follower had to get. */
-#include "harness_nodes.h"
 #include "relay_process.h"
+#include "tests/support/harness_nodes.h"
 
 #include <dgraft/node.h>
 

@@ -2,7 +2,7 @@
  * carries less or loses what is large without a word. Two udp transports in network namespaces of their own, with a
  * router between them, over IPv4 and IPv6; and three that share a multicast group, over one link. What the router says
  * of one peer costs another nothing. Ends with 77, and says why, where the system does not permit that router. */
-#include "harness.h"
+#include "tests/support/harness.h"
 
 #include <dgraft/fragment.h>
 

@@ -1,6 +1,6 @@
 /* relay_check RELAY: the relay does what it says, no more and no less. */
-#include "harness.h"
 #include "relay_process.h"
+#include "tests/support/harness.h"
 
 #include <arpa/inet.h>
 #include <netinet/in.h>

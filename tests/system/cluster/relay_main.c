@@ -16,8 +16,8 @@
  * What is cut comes back with cut=0, and the other settings hold again. It ends when its input does, so that it
  * outlives no test. The same seed gives the datagrams of a way the same fates, in the order in which they come.
  */
-#include "harness.h"
 #include "relay_doors.h"
+#include "tests/support/harness.h"
 
 #include <errno.h>
 #include <poll.h>

@@ -2,7 +2,7 @@
 #ifndef DGRAFT_RELAY_PROCESS_H
 #define DGRAFT_RELAY_PROCESS_H
 
-#include "harness.h"
+#include "tests/support/harness.h"
 
 #include <fcntl.h>
 #include <string.h>

@@ -6,14 +6,14 @@
  *     save WRITERS      saves with that many commands under way; prints the save's and the longest command's nanoseconds
  *     read 0            waits until the state is current; prints the notes, and the calls of `apply` and `load_from`
  *     add ID ADDRESS    adds a member */
-#include "harness.h"
+#include "tests/support/harness.h"
 
 #include <semaphore.h>
 #include <stdatomic.h>
 
 int example_main(int argc, char **argv);
 #define main example_main
-#include <sqlite.c> /* NOLINT(bugprone-suspicious-include): its functions are static */
+#include "docs/examples/sqlite.c" /* NOLINT(bugprone-suspicious-include): its functions are static */
 #undef main
 
 enum { NOTE_BYTES = 1000, UNDER_WAY = 256, CALL_TIMEOUT_MS = 600000 };

@@ -6,8 +6,8 @@
  *
  * Its log has the lines "the store has failed: ERROR" and "called clear". While the file DISK/hold exists, a load waits
  * when it has stored half of the state, and logs "the load is held". */
-#include "harness.h"
-#include "store_member.h"
+#include "tests/support/harness.h"
+#include "tests/system/lmdb/store_member.h"
 
 #include <endian.h>
 #include <leveldb/c.h>

@@ -3,8 +3,8 @@
  *     map KIB    sets the size of the map from the next batch on; LMDB never goes below what it uses
  *
  * Its log has a line "called NAME" for `clear` and `roll_back`. */
-#include "harness.h"
 #include "store_member.h"
+#include "tests/support/harness.h"
 
 #include <errno.h>
 #include <lmdb.h>

@@ -1,6 +1,6 @@
 #include "store_member.h"
 
-#include "harness.h"
+#include "tests/support/harness.h"
 
 #include <limits.h>
 #include <string.h>

@@ -1,8 +1,8 @@
 /* replica_over_nng bus | survey: replica.h with a carrier and a key, from the first start on. replica_history.py adds
  * faults, and drops all UDP. */
-#include "harness_members.h"
-#include "replica_state.h"
-#include "temp_directory.h"
+#include "node/replica/base/replica_state.h"
+#include "tests/support/harness_members.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/caller.h>
 #include <dgraft/sealing.h>

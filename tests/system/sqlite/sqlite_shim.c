@@ -1,7 +1,7 @@
 /* The VFS between two others: a shim above it, as programs have for tracing or checksums, and a system's VFS below it
  * that checks its arguments, and whose disk can be full. */
-#include "harness.h"
-#include "temp_directory.h"
+#include "tests/support/harness.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/sqlite.h>
 #include <sqlite3.h>

@@ -1,7 +1,7 @@
 /* The extension's threads leave the program's signals to the program, as the library's do. They block no signal of a
  * fault: that would end the process without its handler. */
-#include "harness.h"
-#include "sql_process.h"
+#include "tests/support/harness.h"
+#include "tools/sqlite/member/sql_process.h"
 
 #include <signal.h>
 #include <stdatomic.h>

@@ -1,8 +1,8 @@
 /* A new stub file's name is made durable even in a folder that cannot be read, and a failure of that is reported. A
  * stub file that grows is whole with its old size, too, until the new one is durable. */
-#include "harness.h"
-#include "sql_stub.h"
-#include "temp_directory.h"
+#include "tests/support/harness.h"
+#include "tests/support/temp_directory.h"
+#include "tools/sqlite/member/sql_stub.h"
 
 #include <errno.h>
 #include <fcntl.h>

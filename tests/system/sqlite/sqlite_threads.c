@@ -1,7 +1,7 @@
 /* Three members in one process, by the interface for C. Their own connections and guests count up at once, beside
  * readers, saves and damage. This is what the sanitizers see of replicated SQLite. */
-#include "harness.h"
-#include "temp_directory.h"
+#include "tests/support/harness.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/replica.h>
 #include <dgraft/sqlite.h>

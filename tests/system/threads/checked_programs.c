@@ -1,7 +1,7 @@
 /* dgraft_replica_check, on a table of counters with one bug at a time. Another thread runs during most cases, SIGCHLD
  * is ignored, and the process has an exit handler and unflushed output. */
-#include "harness.h"
-#include "temp_directory.h"
+#include "tests/support/harness.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/replica.h>
 

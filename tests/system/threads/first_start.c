@@ -1,7 +1,7 @@
 /* The first start of replica.h on difficult networks. A relay stands for distance, loss, address translation and a
  * firewall, and a wrapped getaddrinfo for the name service. The cases mostly wait, so they run at the same time. */
-#include "harness_members.h"
-#include "temp_directory.h"
+#include "tests/support/harness_members.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/replica.h>
 #include <dgraft/sealing.h>

@@ -1,8 +1,8 @@
 /* Whoever inspects a directory must not keep a node out of it: one thread inspects without a pause, the other opens the
  * store again and again. Every open succeeds, and the inspector sees some of them.
  */
-#include "harness_members.h"
-#include "temp_directory.h"
+#include "tests/support/harness_members.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/inspect.h>
 #include <dgraft/node.h>

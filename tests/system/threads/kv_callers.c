@@ -1,12 +1,12 @@
 /* The calls of kv.h against raftd's store in three nodes: outcomes and limits, many threads on one client, and a client
  * that is closed or forked while threads call it. */
-#include "harness.h"
-#include "harness_nodes.h"
+#include "node/client/kv/kv_frontend.h"
+#include "tests/support/harness.h"
+#include "tests/support/harness_nodes.h"
+#include "tools/common/kv/kv_command.h"
+#include "tools/common/kv/kv_service.h"
 
 #include <dgraft/kv.h>
-#include <kv_command.h>
-#include <kv_frontend.h>
-#include <kv_service.h>
 
 #include <pthread.h>
 #include <stdatomic.h>

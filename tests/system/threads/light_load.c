@@ -1,9 +1,9 @@
 /* light_load: a node that gets a command every few milliseconds does not poll for the next one, and its other threads
  * sleep. The test counts calls, on a clock that it moves itself. The standby threads' timer runs in real time, so here it
  * never expires: the test checks that the node has stopped it whenever it sleeps. */
-#include "harness_members.h"
-#include "node_clock.h"
-#include "temp_directory.h"
+#include "tests/support/harness_members.h"
+#include "tests/support/node_clock.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/fs.h>
 #include <dgraft/node.h>

@@ -2,7 +2,7 @@
  * leader is closed under them and later all are. Everything that was taken is answered exactly once and released
  * exactly once, whatever the end; what is answered as committed is applied once, at one index, in one order.
  */
-#include "harness_nodes.h"
+#include "tests/support/harness_nodes.h"
 
 #include <dgraft/node.h>
 

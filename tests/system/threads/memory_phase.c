@@ -1,7 +1,7 @@
 /* Counts allocations and resident memory of a part of a program (memory_phase.h). */
 #include "memory_phase.h"
 
-#include "harness.h"
+#include "tests/support/harness.h"
 
 #include <fcntl.h>
 #include <malloc.h>

@@ -1,8 +1,8 @@
 /* While a follower's state machine applies a command for long, another thread runs the node's loop. What the node logs
  * meanwhile must wait until the state machine has returned, and nothing may be lost: neither what a transport reports,
  * nor the warnings about dgraft_node_close, which the state machine calls here again and again. */
-#include "harness_nodes.h"
-#include "node_clock.h"
+#include "tests/support/harness_nodes.h"
+#include "tests/support/node_clock.h"
 
 #include <stdatomic.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* The network between three replicas (relayed_replicas.h). */
 #include "relayed_replicas.h"
 
-#include "relay_doors.h"
+#include "tests/system/cluster/relay_doors.h"
 
 #include <poll.h>
 #include <pthread.h>

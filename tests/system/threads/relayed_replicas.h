@@ -3,8 +3,8 @@
 #ifndef TESTS_RELAYED_REPLICAS_H
 #define TESTS_RELAYED_REPLICAS_H
 
-#include "harness_replicas.h"
-#include "relay_ways.h"
+#include "tests/support/harness_replicas.h"
+#include "tests/system/cluster/relay_ways.h"
 
 /* Frame types, as wire/frames/messages.def numbers them. */
 enum { FRAME_PRE_VOTE_REQUEST = 1, FRAME_VOTE_REQUEST = 4, FRAME_FORWARD = 24, FRAME_FORWARD_ACK = 25 };

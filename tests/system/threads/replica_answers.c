@@ -1,8 +1,8 @@
 /* Answers count only for the requests that they were given to: also in a cluster that was made again, and at the first
  * start. */
-#include "harness_members.h"
-#include "replica_top.h"
-#include "temp_directory.h"
+#include "node/replica/replica_top.h"
+#include "tests/support/harness_members.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/frame.h>
 

@@ -2,7 +2,7 @@
  * the close, and what they cost. */
 #include "memory_phase.h"
 #include "relayed_replicas.h"
-#include "temp_directory.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/fragment.h>
 #include <pthread.h>

@@ -1,6 +1,6 @@
 /* The metrics count the time of each callback under its own label, and that of `save` while it runs. */
-#include "harness.h"
-#include "temp_directory.h"
+#include "tests/support/harness.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/caller.h>
 #include <pthread.h>

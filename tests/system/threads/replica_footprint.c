@@ -1,7 +1,7 @@
 /* What a replica takes that has had one command. */
-#include "harness.h"
-#include "harness_replicas.h"
-#include "temp_directory.h"
+#include "tests/support/harness.h"
+#include "tests/support/harness_replicas.h"
+#include "tests/support/temp_directory.h"
 
 #include <dirent.h>
 #include <string.h>

@@ -1,9 +1,9 @@
 /* Commands that a follower forwards: DONE means applied once, and NOT_DONE means never, also if datagrams are lost,
  * arrive late, or are replayed to a later process. The test sees only replica.h and the datagrams, except that it closes
  * sessions through the leader's node instead of waiting for them to expire, and asks that node how much of its log is gone. */
+#include "node/replica/base/replica_state.h"
 #include "relayed_replicas.h"
-#include "replica_state.h"
-#include "temp_directory.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/sealing.h>
 

@@ -1,7 +1,7 @@
 /* A program's faults do no further harm: a `log` that hangs costs no election, signals stay with the program's threads,
  * and a state that `load` has spoiled is neither saved, backed up nor restored. */
 #include "relayed_replicas.h"
-#include "temp_directory.h"
+#include "tests/support/temp_directory.h"
 
 #include <fcntl.h>
 #include <signal.h>

@@ -1,7 +1,7 @@
 /* The metrics of replica.h: calls are counted by how they end, and any thread can read them while `look` hangs. At the
  * end it prints the leader's metrics, for tests/system/prometheus/run. */
 #include "relayed_replicas.h"
-#include "temp_directory.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/metrics.h>
 

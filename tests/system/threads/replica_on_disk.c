@@ -1,9 +1,9 @@
 /* A program on replica.h whose state is on a disk: `commit`, `freeze`, `load_from`, replies, and a state that is lost. The
  * disk is a second copy of the state, which only `commit` changes. */
-#include "harness_members.h"
-#include "node_clock.h"
-#include "replica_state.h"
-#include "temp_directory.h"
+#include "node/replica/base/replica_state.h"
+#include "tests/support/harness_members.h"
+#include "tests/support/node_clock.h"
+#include "tests/support/temp_directory.h"
 
 #include <fcntl.h>
 #include <glob.h>

@@ -1,9 +1,9 @@
 /* The functions of replica.h that change the members, transfer, save, back up and restore. The members have a key, and
  * listen at other addresses than their list says. They do not answer raftctl. */
-#include "node_private.h"
+#include "node/replica/operate/replica_operate.h"
+#include "node/runtime/node_private.h"
 #include "relayed_replicas.h"
-#include "replica_operate.h"
-#include "temp_directory.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/sealing.h>
 

@@ -1,6 +1,6 @@
 /* The option `own_loop`, with real threads: where the callbacks run, and what a loop that does not dispatch is told. */
-#include "harness_members.h"
-#include "temp_directory.h"
+#include "tests/support/harness_members.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/replica.h>
 

@@ -1,8 +1,8 @@
 /* What dgraft/replica.h promises to programs with many threads: calls beside dgraft_replica_close, and crowds of
  * them. */
-#include "harness_members.h"
-#include "replica_call.h"
-#include "temp_directory.h"
+#include "node/replica/calls/replica_call.h"
+#include "tests/support/harness_members.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/node.h>
 #include <dgraft/replica.h>

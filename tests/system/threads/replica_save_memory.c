@@ -1,7 +1,7 @@
 /* Saving and loading while the disk is slow or memory is short: how much `own_loop` buffers, and who is blamed. */
-#include "harness_members.h"
-#include "snapshot_loader.h"
-#include "temp_directory.h"
+#include "node/state/snapshot_loader.h"
+#include "tests/support/harness_members.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/replica.h>
 

@@ -1,9 +1,9 @@
 /* A slow `save` of replica.h, with the node's real threads: heartbeats go on, the program's functions run one at a
  * time, and the state is on the disk before `save` returns. The test wraps the call that opens the node, to request a
  * snapshot without 64 MiB of commands. */
-#include "harness_members.h"
-#include "node_private.h"
-#include "temp_directory.h"
+#include "node/runtime/node_private.h"
+#include "tests/support/harness_members.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/replica.h>
 

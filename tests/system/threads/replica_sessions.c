@@ -1,8 +1,8 @@
 /* The sessions of replica.h: closing a replica ends them, and a table that others have filled does not let a removed
  * member return. */
+#include "node/replica/base/replica_state.h"
 #include "relayed_replicas.h"
-#include "replica_state.h"
-#include "temp_directory.h"
+#include "tests/support/temp_directory.h"
 
 #include <string.h>
 

@@ -2,10 +2,10 @@
  * threads, members that fail, commands of every size, calls at the wrong time. Each command is applied once, whatever
  * happens to its call.
  */
-#include "harness_members.h"
-#include "node_clock.h"
-#include "replica_state.h"
-#include "temp_directory.h"
+#include "node/replica/base/replica_state.h"
+#include "tests/support/harness_members.h"
+#include "tests/support/node_clock.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/node.h>
 #include <dgraft/replica.h>

@@ -1,8 +1,8 @@
 /* The followers' state machines take at least a millisecond for each command, the leader's takes none. With real threads,
  * followers receive entries while they apply. Their backlog must return to about a second although the load goes on.
  * test_applier_backpressure.c has the exact bounds. */
-#include "harness_nodes.h"
-#include "node_clock.h"
+#include "tests/support/harness_nodes.h"
+#include "tests/support/node_clock.h"
 
 #include <stdatomic.h>
 

@@ -2,9 +2,9 @@
  *
  * The nodes' clock is stopped, and moves by a millisecond in each of the leader's syncs. The stall timer never expires by
  * itself, so only input can end the waits of this test. */
-#include "harness_nodes.h"
-#include "node_clock.h"
-#include "node_loop.h"
+#include "node/runtime/node_loop.h"
+#include "tests/support/harness_nodes.h"
+#include "tests/support/node_clock.h"
 
 #include <errno.h>
 #include <fcntl.h>

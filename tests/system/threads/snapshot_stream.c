@@ -3,9 +3,9 @@
  * take no more memory for it than BOUND_BYTES above what they take when they are idle. Every allocation is counted, and
  * so is the largest resident set. Prints what it took.
  */
-#include "harness_nodes.h"
 #include "memory_phase.h"
-#include "node_clock.h"
+#include "tests/support/harness_nodes.h"
+#include "tests/support/node_clock.h"
 
 #include <dgraft/record.h>
 

@@ -1,7 +1,7 @@
 /* Three nodes that make snapshots while commands are proposed; a third thread works on the files. One is closed, misses
  * more than the others' logs hold, is opened again, and takes a snapshot up; in the end all machines are equal.
  */
-#include "harness_nodes.h"
+#include "tests/support/harness_nodes.h"
 
 #include <string.h>
 

@@ -5,8 +5,8 @@
  * They hang for several election timeouts of a clock that the test moves. The test fails if the leader and a follower
  * do not hear each other within two heartbeat intervals, or if the term grows. The standby threads' timer runs in real
  * time, so the test checks what it is set to. */
-#include "harness_nodes.h"
-#include "node_clock.h"
+#include "tests/support/harness_nodes.h"
+#include "tests/support/node_clock.h"
 
 #include <stdatomic.h>
 #include <string.h>

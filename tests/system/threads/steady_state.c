@@ -1,9 +1,9 @@
 /* steady_state: three nodes in one process commit commands of 128 B, 1 and then 256 at a time. Once lists and
  * buffers have grown, committing allocates nothing for a command, in none of the three: all that is left is less than
  * one allocation for 500 commands. Prints what was counted. */
-#include "harness_nodes.h"
 #include "memory_phase.h"
-#include "node_clock.h"
+#include "tests/support/harness_nodes.h"
+#include "tests/support/node_clock.h"
 
 #include <semaphore.h>
 

@@ -7,13 +7,13 @@
  * Without ELECTION_MS no delay causes an election. test_snapshotter_stream.c limits the work of one turn, on its own
  * clock, and test_kv_snapshot.c the work of one call of the store.
  */
-#include "harness_nodes.h"
 #include "memory_phase.h"
-#include "node_clock.h"
+#include "tests/support/harness_nodes.h"
+#include "tests/support/node_clock.h"
+#include "tools/common/kv/kv_command.h"
+#include "tools/common/kv/kv_store.h"
 
 #include <dgraft/record.h>
-#include <kv_command.h>
-#include <kv_store.h>
 #include <stdarg.h>
 #include <sys/mman.h>
 

@@ -1,8 +1,8 @@
 /* Whoever inspects and walks a directory while its node writes, makes snapshots and drops the log before them finds no
  * fault in it, and does nothing to it: one thread writes, the other looks, through a file system that can only read.
  */
-#include "harness_members.h"
-#include "temp_directory.h"
+#include "tests/support/harness_members.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/log_walk.h>
 #include <dgraft/node.h>

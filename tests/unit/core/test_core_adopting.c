@@ -1,6 +1,6 @@
 /* A block that came back from a file: whatever in it a step would use as an index or a flag is looked at first. */
+#include "core/parts.h"
 #include "core_rig.h"
-#include "parts.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

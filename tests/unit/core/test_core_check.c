@@ -1,6 +1,6 @@
 /* No oracle without something that trips it: every rule of rule C11 is broken once on purpose, and must say so. */
+#include "core/parts.h"
 #include "core_rig.h"
-#include "parts.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

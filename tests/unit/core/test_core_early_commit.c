@@ -1,7 +1,7 @@
 /* A follower commits what it and its leader have stored (early_commit.c). The leader is node 1 in term 3, and its first
  * entry has index 1. The follower is node 2. */
+#include "core/state.h"
 #include "core_rig.h"
-#include "state.h"
 
 #include <criterion/criterion.h>
 

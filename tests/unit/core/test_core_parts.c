@@ -1,5 +1,5 @@
 /* The core's data structures, each beside a slow and obvious oracle. */
-#include "parts.h"
+#include "core/parts.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* The probes of a leader for late acknowledgements, and of a follower for late answers to its reads. */
+#include "core/probes/probe_timer.h"
 #include "core_rig.h"
-#include "probe_timer.h"
 
 #include <criterion/criterion.h>
 

@@ -1,5 +1,5 @@
 /* CRC32C against the slowest way to compute it, and the values that everyone's agree on. */
-#include "crc32c_short.h"
+#include "wire/record/crc32c_short.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

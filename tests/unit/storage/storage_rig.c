@@ -1,6 +1,6 @@
 #include "storage_rig.h"
 
-#include "disk_format.h"
+#include "storage/log/disk_format.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* Runs of ordinary batches, against reading and applying each batch by itself. */
-#include "batch_run.h"
-#include "disk_format.h"
+#include "storage/log/batch_run.h"
+#include "storage/log/disk_format.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* Torn and damaged batches whose records still have the right CRC32C, in segments of both versions. */
-#include "disk_format.h"
-#include "storage_replay.h"
+#include "storage/history/storage_replay.h"
+#include "storage/log/disk_format.h"
 #include "storage_rig.h"
 
 #include <criterion/criterion.h>

@@ -1,5 +1,5 @@
 /* The bytes on disk, as docs/log-format.md describes them; every single bit of them counts. */
-#include "disk_format.h"
+#include "storage/log/disk_format.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

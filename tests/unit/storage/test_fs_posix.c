@@ -1,5 +1,5 @@
 /* The operating system's files, in a directory that is held open. */
-#include "temp_directory.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/fs.h>
 

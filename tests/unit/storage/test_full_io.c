@@ -1,7 +1,7 @@
 /* The real file system behind the seam: whole reads and writes, also beyond 4 GiB; errors as errno says. */
-#include "full_io.h"
 #include "memory_fs.h"
-#include "temp_directory.h"
+#include "storage/log/full_io.h"
+#include "tests/support/temp_directory.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

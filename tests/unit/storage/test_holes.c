@@ -1,5 +1,5 @@
 /* Holes beside a plain list of which entries are damaged. */
-#include "holes.h"
+#include "storage/log/holes.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

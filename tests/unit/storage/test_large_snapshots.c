@@ -1,6 +1,6 @@
 /* Large snapshots on the system's files: they bypass the page cache, and an old one is freed in steps. */
 #include "storage_rig.h"
-#include "temp_directory.h"
+#include "tests/support/temp_directory.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

@@ -1,6 +1,6 @@
 /* A child made by fork neither keeps a directory locked nor takes its parent's lock away. A start waits for a lock that
  * another process is about to release, and not for one of its own. */
-#include "harness.h"
+#include "tests/support/harness.h"
 
 #include <dgraft/fs.h>
 

@@ -2,7 +2,7 @@
  * while logs of different lengths are opened, and while they are read. (The index doubles: at its worst it holds twice
  * of 40 bytes for each 64 KiB.)
  */
-#include "temp_directory.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/storage.h>
 

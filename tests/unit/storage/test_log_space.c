@@ -1,7 +1,7 @@
 /* The space that the log takes, compared with the sizes of its files. */
-#include "file_names.h"
-#include "log_space.h"
 #include "snapshot_store.h"
+#include "storage/names/file_names.h"
+#include "storage/room/log_space.h"
 
 static uint64_t add_up_segments(const struct store *store)
 {

@@ -1,5 +1,5 @@
 /* A directory without `state`: nobody is told to remove what is not dgraft's, nor what a node may need. */
-#include "disk_format.h"
+#include "storage/log/disk_format.h"
 #include "storage_rig.h"
 
 #include <criterion/criterion.h>

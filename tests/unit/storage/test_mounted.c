@@ -1,5 +1,5 @@
 /* A directory that is a volume mounted on a file system which cannot sync (squashfs), or belongs to somebody else. */
-#include "temp_directory.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/storage.h>
 

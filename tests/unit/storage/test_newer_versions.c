@@ -1,5 +1,5 @@
 /* What a newer version wrote is never called damage, and never changed: each format, in a directory and as a file. */
-#include "disk_format.h"
+#include "storage/log/disk_format.h"
 #include "storage_rig.h"
 
 #include <criterion/criterion.h>

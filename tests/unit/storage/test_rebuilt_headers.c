@@ -1,8 +1,8 @@
 /* A header that is made from a segment's first batch says what the damaged one said. */
 #include "storage_rig.h"
 
-#include "disk_format.h"
-#include "rebuilt_headers.h"
+#include "storage/inspection/rebuilt_headers.h"
+#include "storage/log/disk_format.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* The decision tables of docs/log-format.md, row by row: every combination of facts matches exactly one row, and gets
  * its verdict.
  */
-#include "recovery_table.h"
+#include "storage/recovery/recovery_table.h"
 
 #include <criterion/criterion.h>
 

@@ -1,6 +1,6 @@
 /* A log that begins with small segments. */
-#include "segment_growth.h"
-#include "storage_private.h"
+#include "storage/room/segment_growth.h"
+#include "storage/storage_private.h"
 #include "storage_rig.h"
 
 #include <criterion/criterion.h>

@@ -1,5 +1,5 @@
 /* Segments prepared ahead: what counts as one, what becomes of what is left over, and that none is read. */
-#include "storage_private.h"
+#include "storage/storage_private.h"
 #include "storage_rig.h"
 
 #include <criterion/criterion.h>

@@ -1,6 +1,6 @@
 /* Which zeros a log writes: none for a new segment, and a few with some small batches. */
-#include "segment_growth.h"
-#include "storage_private.h"
+#include "storage/room/segment_growth.h"
+#include "storage/storage_private.h"
 #include "storage_rig.h"
 
 #include <criterion/criterion.h>

@@ -1,10 +1,10 @@
 /* Bytes that are damaged after they were acknowledged: found and named, never served, never cut. */
+#include "storage/log/disk_format.h"
 #include "storage_rig.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/log_walk.h>
 #include <dgraft/record.h>
-#include <disk_format.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>

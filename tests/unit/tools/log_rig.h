@@ -4,13 +4,13 @@
 
 #include "directory_rig.h"
 #include "kv_bytes.h"
+#include "node/state/snapshot_state.h"
+#include "tests/unit/storage/memory_fs.h"
+#include "tools/common/kv/kv_snapshot.h"
+#include "tools/raftctl/inspect/inspect_view.h"
+#include "tools/raftctl/log/log_show.h"
 
 #include <dgraft/session_entry.h>
-#include <inspect_view.h>
-#include <kv_snapshot.h>
-#include <log_show.h>
-#include <memory_fs.h>
-#include <snapshot_state.h>
 #include <stdlib.h>
 
 #define S UINT64_C(1000000000)

@@ -2,7 +2,7 @@
 #ifndef STATUS_RIG_H
 #define STATUS_RIG_H
 
-#include <status_verdict.h>
+#include "tools/common/status/status_verdict.h"
 
 #define MEMBERS                                                                                                        \
     "\"cluster\":\"demo\",\"cluster_id\":\"c1\",\"members\":["                                                         \

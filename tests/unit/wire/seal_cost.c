@@ -1,7 +1,7 @@
 /* seal_cost: what each cipher costs for a datagram, in nanoseconds; the best of several rounds. "forged" is a datagram
  * that says it comes from a new sender, and is refused. */
-#include "harness.h"
-#include "seal_ciphers.h"
+#include "tests/support/harness.h"
+#include "wire/sealing/seal_ciphers.h"
 
 #include <dgraft/record.h>
 

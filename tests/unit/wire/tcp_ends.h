@@ -2,8 +2,8 @@
 #ifndef TCP_ENDS_H
 #define TCP_ENDS_H
 
-#include "tcp_links.h"
 #include "udp_ends.h"
+#include "wire/transport/tcp/tcp_links.h"
 
 #include <errno.h>
 #include <sys/resource.h>

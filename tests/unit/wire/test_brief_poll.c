@@ -1,5 +1,5 @@
 /* When a poll without sleep ends, and when it asks for a pause. */
-#include "brief_poll.h"
+#include "wire/posix/brief_poll.h"
 
 #include <criterion/criterion.h>
 #include <sys/eventfd.h>

@@ -1,5 +1,5 @@
 /* The checksum of frames: by every way that it is computed the same, and the one of the specification of XXH3. */
-#include "digest.h"
+#include "wire/digest/digest.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/record.h>

@@ -1,5 +1,5 @@
 /* The scheduling of the library's threads. Each test has a process of its own. */
-#include "library_thread.h"
+#include "wire/posix/library_thread.h"
 
 #include <criterion/criterion.h>
 #include <sched.h>

@@ -1,5 +1,5 @@
 /* All bytes are written once and in order, whatever single calls do. */
-#include "write_all.h"
+#include "wire/posix/write_all.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

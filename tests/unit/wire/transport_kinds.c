@@ -1,7 +1,7 @@
 #include "transport_kinds.h"
-#include "harness.h"
+#include "tests/support/harness.h"
 
-#include "temp_directory.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/sealing.h>
 

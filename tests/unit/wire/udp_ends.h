@@ -2,8 +2,8 @@
 #ifndef DGRAFT_TEST_UDP_ENDS_H
 #define DGRAFT_TEST_UDP_ENDS_H
 
-#include "harness.h"
 #include "held_clock.h"
+#include "tests/support/harness.h"
 
 #include <dgraft/transport.h>
 

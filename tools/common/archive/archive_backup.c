@@ -4,11 +4,11 @@
  * time of an entry differs in every other cluster. So a folder gets a backup only if its log has the backup's last
  * entry, with that term and time, or begins just after that entry. */
 #include "archiver.h"
+#include "node/restore/stored_archive.h"
+#include "node/state/file_write.h"
+#include "storage/backup/backup_file.h"
 
-#include <backup_file.h>
 #include <dgraft/log_walk.h>
-#include <file_write.h>
-#include <stored_archive.h>
 
 #define DRAFT_NAME ".backup"
 

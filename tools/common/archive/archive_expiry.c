@@ -4,11 +4,11 @@
  * day shortens nothing. A folder with a backup is deleted only if a *successor* of its cluster is intact: the oldest
  * complete one that stays. */
 #include "archiver.h"
-#include "min_max.h"
+#include "node/restore/stored_archive.h"
+#include "storage/names/file_names.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
-#include <file_names.h>
-#include <stored_archive.h>
 
 #define LOOK_AGAIN_NS (3600 * NS_PER_S) /* after a failure, or if nothing is about to expire */
 

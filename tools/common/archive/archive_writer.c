@@ -1,13 +1,13 @@
 /* Opens, begins and extends the folders of an archive (archive_writer.h). */
 #include "archive_writer.h"
 
-#include "min_max.h"
-#include "time_units.h"
+#include "node/directory/marker_files.h"
+#include "node/state/file_write.h"
+#include "storage/names/file_names.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
 #include <errno.h>
-#include <file_names.h>
-#include <file_write.h>
-#include <marker_files.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

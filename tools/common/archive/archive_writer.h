@@ -6,9 +6,10 @@
 #ifndef ARCHIVE_WRITER_H
 #define ARCHIVE_WRITER_H
 
-#include <archive_files.h>
+#include "node/system/node_system.h"
+#include "storage/archive/archive_files.h"
+
 #include <dgraft/stored_state.h>
-#include <node_system.h>
 
 /* A folder that gets pieces. */
 struct open_folder {

@@ -1,7 +1,7 @@
 /* Decides when pieces are written and folders begin, and keeps the age (archiver.h). */
 #include "archiver.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

@@ -15,9 +15,9 @@
 #define ARCHIVER_H
 
 #include "archive_writer.h"
+#include "node/client/client_engine.h"
+#include "node/protocol/feed_protocol.h"
 
-#include <client_engine.h>
-#include <feed_protocol.h>
 #include <pthread.h>
 
 #define ARCHIVER_TEXT_BYTES (2 * DGRAFT_WHY_BYTES)

@@ -1,6 +1,6 @@
 /* Asks the cluster for "now" and for pages of its log, and checks the answers (archiver.h). */
 #include "archiver.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <stdlib.h>
 

@@ -1,8 +1,8 @@
 /* Parses durations and sizes (cli_amount.h). All arithmetic is exact, in nanoseconds or bytes. */
 #include "cli_amount.h"
 
-#include "c_locale.h"
-#include "time_units.h"
+#include "wire/posix/c_locale.h"
+#include "wire/posix/time_units.h"
 
 #include <inttypes.h>
 #include <stdbool.h>

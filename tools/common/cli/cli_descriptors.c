@@ -1,6 +1,6 @@
 #include "cli_descriptors.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <sys/resource.h>
 

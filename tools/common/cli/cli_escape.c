@@ -1,6 +1,6 @@
 #include "cli_escape.h"
+#include "node/admin/admin_escape.h"
 
-#include <admin_escape.h>
 #include <stdbool.h>
 #include <string.h>
 

@@ -1,9 +1,9 @@
 /* Replaces files (cli_file.h). */
 #include "cli_file.h"
 
-#include "draft_file.h"
-#include "file_errors.h"
-#include "write_all.h"
+#include "wire/posix/draft_file.h"
+#include "wire/posix/file_errors.h"
+#include "wire/posix/write_all.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,7 +1,7 @@
 #include "cli_nearest.h"
 
-#include "c_locale.h"
-#include "min_max.h"
+#include "wire/posix/c_locale.h"
+#include "wire/posix/min_max.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -2,10 +2,10 @@
  * walks the words first, by getopt's rules. */
 #include "cli_parse.h"
 
-#include "c_locale.h"
 #include "cli_escape.h"
 #include "cli_nearest.h"
 #include "cli_value.h"
+#include "wire/posix/c_locale.h"
 
 #include <assert.h>
 #include <stdbool.h>

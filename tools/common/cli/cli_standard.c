@@ -1,8 +1,8 @@
 #include "cli_standard.h"
 
 #include "cli_escape.h"
-#include "min_max.h"
-#include "write_all.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/write_all.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,7 +1,7 @@
 #include "cli_stub.h"
+#include "wire/record/remedies.h"
 
 #include <fcntl.h>
-#include <remedies.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

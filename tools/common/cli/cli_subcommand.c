@@ -1,11 +1,11 @@
 /* Prints the help of subcommands (cli_subcommand.h). */
 #include "cli_subcommand.h"
 
-#include "c_locale.h"
 #include "cli_escape.h"
 #include "cli_nearest.h"
 #include "cli_parse.h"
 #include "cli_value.h"
+#include "wire/posix/c_locale.h"
 
 #include <assert.h>
 #include <stdlib.h>

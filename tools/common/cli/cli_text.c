@@ -1,9 +1,9 @@
 /* Reads text files (cli_text.h). All text becomes UTF-8 in `refill`, a buffer at a time. */
 #include "cli_text.h"
 
-#include "c_locale.h"
-#include "min_max.h"
-#include "utf8.h"
+#include "wire/posix/c_locale.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/utf8.h"
 
 #include <errno.h>
 #include <iconv.h>

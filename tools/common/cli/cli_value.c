@@ -1,11 +1,11 @@
 /* Parses the values of options, and reports mistakes (cli_value.h). */
 #include "cli_value.h"
 
-#include "c_locale.h"
 #include "cli_escape.h"
 #include "cli_nearest.h"
 #include "cli_number.h"
-#include "time_units.h"
+#include "wire/posix/c_locale.h"
+#include "wire/posix/time_units.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -4,8 +4,8 @@
 #define CLI_VALUE_H
 
 #include "cli_amount.h"
-#include "cli_when.h"
-#include "time_units.h"
+#include "tools/common/cli/time/cli_when.h"
+#include "wire/posix/time_units.h"
 
 #include <argp.h>
 

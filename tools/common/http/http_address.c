@@ -1,9 +1,9 @@
 #include "http_address.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_number.h"
+#include "tools/common/cli/cli_value.h"
 
 #include <arpa/inet.h>
-#include <cli_escape.h>
-#include <cli_number.h>
-#include <cli_value.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>

@@ -3,8 +3,8 @@
 #include "http_node.h"
 
 #include "http_process.h"
+#include "tools/common/cli/cli_escape.h"
 
-#include <cli_escape.h>
 #include <dgraft/metrics.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* Measures this process (http_process.h). The HELP texts here are the reference of these metrics. */
 #include "http_process.h"
 
-#include "clock.h"
+#include "wire/posix/clock.h"
 
 #include <dirent.h>
 #include <stdlib.h>

@@ -1,13 +1,13 @@
 /* The HTTP server (http_server.h): a listening socket, a loop around libmicrohttpd, and the routes. */
 #include "http_server.h"
 
-#include "clock.h"
 #include "http_files.h"
-#include "min_max.h"
-#include "without_key.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_value.h"
+#include "wire/posix/clock.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/without_key.h"
 
-#include <cli_escape.h>
-#include <cli_value.h>
 #include <dgraft/metrics.h>
 #include <errno.h>
 #include <microhttpd.h>

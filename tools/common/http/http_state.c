@@ -1,8 +1,8 @@
 #include "http_state.h"
+#include "tools/common/status/status_check.h"
+#include "tools/common/status/status_verdict.h"
 
 #include <math.h>
-#include <status_check.h>
-#include <status_verdict.h>
 
 void http_history_add(struct http_history *history, struct http_point point)
 {

@@ -2,7 +2,7 @@
 #ifndef HTTP_STATE_H
 #define HTTP_STATE_H
 
-#include <status_judge.h>
+#include "tools/common/status/status_judge.h"
 
 #define HTTP_HISTORY_POINTS 300u /* at most one a second */
 #define HTTP_VERDICT_BYTES  8192u

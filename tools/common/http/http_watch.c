@@ -1,19 +1,19 @@
 /* The thread that asks the nodes, and the texts that it publishes for the server's thread (http_watch.h). */
 #include "http_watch.h"
 
-#include "clock.h"
 #include "http_state.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/metrics/metrics_fetch.h"
+#include "tools/common/metrics/metrics_merge.h"
+#include "tools/common/metrics/slow.h"
+#include "tools/common/status/status_ask.h"
+#include "tools/common/status/status_check.h"
+#include "tools/common/status/status_verdict.h"
+#include "tools/common/status/status_writes.h"
+#include "wire/posix/clock.h"
 
-#include <cli_escape.h>
 #include <inttypes.h>
-#include <metrics_fetch.h>
-#include <metrics_merge.h>
 #include <pthread.h>
-#include <slow.h>
-#include <status_ask.h>
-#include <status_check.h>
-#include <status_verdict.h>
-#include <status_writes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>

@@ -4,8 +4,7 @@
 #define HTTP_WATCH_H
 
 #include "http_server.h"
-
-#include <status_round.h>
+#include "tools/common/status/status_round.h"
 
 struct http_watch; /* opaque */
 

@@ -3,7 +3,7 @@
 #ifndef KV_COMMAND_H
 #define KV_COMMAND_H
 
-#include "kv_protocol.h"
+#include "node/client/kv/kv_protocol.h"
 
 #include <stdbool.h>
 #include <stddef.h>

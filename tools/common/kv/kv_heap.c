@@ -1,7 +1,7 @@
 /* Memory for the store's pairs, without gaps (kv_heap.h). */
 #include "kv_heap.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <string.h>
 #include <sys/mman.h>

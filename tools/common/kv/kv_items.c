@@ -3,7 +3,7 @@
 #include "kv_items.h"
 
 #include "kv_tree.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -6,7 +6,7 @@
 #ifndef KV_ITEMS_H
 #define KV_ITEMS_H
 
-#include "kv_protocol.h"
+#include "node/client/kv/kv_protocol.h"
 
 #include <stdbool.h>
 #include <stddef.h>

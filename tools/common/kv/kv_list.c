@@ -1,9 +1,9 @@
 /* Writes pages of keys (kv_list.h). */
 #include "kv_list.h"
 
-#include "kv_protocol.h"
 #include "kv_snapshot.h"
-#include "min_max.h"
+#include "node/client/kv/kv_protocol.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/record.h>
 #include <string.h>

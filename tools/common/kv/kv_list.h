@@ -4,8 +4,8 @@
 
 #include "kv_command.h"
 #include "kv_items.h"
-#include "kv_page.h"
 #include "kv_store.h"
+#include "node/client/kv/kv_page.h"
 
 /* A page ends at either limit, but has at least one pair if there is one. The limits are low because a node does
  * nothing else while it writes a page. */

@@ -5,8 +5,8 @@
  * is discarded after that, the node rebuilds the store from its disk (state_is_lost in dgraft/driver.h). */
 #include "kv_snapshot.h"
 
-#include "kv_protocol.h"
-#include "min_max.h"
+#include "node/client/kv/kv_protocol.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/record.h>
 #include <errno.h>

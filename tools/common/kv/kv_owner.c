@@ -6,14 +6,14 @@
 
 #include "kv_command.h"
 #include "kv_snapshot.h"
+#include "node/state/snapshot_state.h"
+#include "storage/names/file_names.h"
 
 #include <dgraft/inspect.h>
 #include <dgraft/program.h>
 #include <errno.h>
-#include <file_names.h>
 #include <inttypes.h>
 #include <limits.h>
-#include <snapshot_state.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -3,10 +3,11 @@
 #ifndef KV_OWNER_H
 #define KV_OWNER_H
 
+#include "node/client/kv/kv_protocol.h"
+
 #include <dgraft/fs.h>
 #include <dgraft/record.h>
 #include <dgraft/why.h>
-#include <kv_protocol.h>
 
 /* Returns whether a node's directory, one of its files, or a backup belongs to another program, and says why in `why`
  * (may be NULL). Files that are damaged or cannot be read prove nothing: whatever opens them next reports that. Never

@@ -1,8 +1,8 @@
 /* Writes a snapshot of the store as it was at the beginning, while commands are applied to it. The numbers are copied
  * at the beginning, and the keys have a walk that changes do not disturb. The checksums of parts follow the keys. */
-#include "kv_protocol.h"
 #include "kv_snapshot.h"
-#include "min_max.h"
+#include "node/client/kv/kv_protocol.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/record.h>
 #include <stdlib.h>

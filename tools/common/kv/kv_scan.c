@@ -2,9 +2,9 @@
 #include "kv_scan.h"
 
 #include "kv_snapshot.h"
-#include "min_max.h"
+#include "node/state/snapshot_state.h"
+#include "wire/posix/min_max.h"
 
-#include <snapshot_state.h>
 #include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>

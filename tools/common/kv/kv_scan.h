@@ -2,7 +2,7 @@
 #ifndef KV_SCAN_H
 #define KV_SCAN_H
 
-#include "kv_protocol.h"
+#include "node/client/kv/kv_protocol.h"
 
 #include <dgraft/storage.h>
 

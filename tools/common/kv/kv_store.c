@@ -1,8 +1,8 @@
 /* The key-value store: applies commands and answers look-ups (kv_store.h). */
-#include "feed_ring.h"
 #include "kv_command.h"
-#include "kv_protocol.h"
 #include "kv_snapshot.h"
+#include "node/client/kv/kv_protocol.h"
+#include "node/state/feed_ring.h"
 
 #include <assert.h>
 #include <endian.h>

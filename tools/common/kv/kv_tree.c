@@ -1,7 +1,7 @@
 /* An AVL tree of blocks in a kv_heap (kv_tree.h). */
 #include "kv_tree.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 static struct kv_node *at(const struct kv_tree *tree, kv_ref node)
 {

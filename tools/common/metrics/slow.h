@@ -8,7 +8,7 @@
 #ifndef SLOW_H
 #define SLOW_H
 
-#include <status_view.h>
+#include "tools/common/status/status_view.h"
 
 #define SLOW_INTERVAL_S 5u
 

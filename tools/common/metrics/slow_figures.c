@@ -1,7 +1,7 @@
 /* Takes each member's figures from two readings of the metrics (slow.h). */
 #include "slow.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,7 +1,6 @@
 /* Writes the figures and the slowest stage, for people and as JSON (slow.h). */
 #include "slow.h"
-
-#include <status_line.h>
+#include "tools/common/status/status_line.h"
 
 #define VERDICT_BYTES 512u
 

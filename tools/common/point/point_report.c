@@ -1,10 +1,10 @@
 /* Describes a point in a log's history (point_report.h). */
 #include "point_report.h"
 
-#include "cli_rfc3339.h"
-#include "cli_when.h"
-#include "min_max.h"
-#include "time_units.h"
+#include "tools/common/cli/time/cli_rfc3339.h"
+#include "tools/common/cli/time/cli_when.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
 #include <dgraft/history.h>
 #include <inttypes.h>

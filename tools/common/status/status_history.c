@@ -2,8 +2,8 @@
 #include "status_view.h"
 
 #include "status_line.h"
+#include "tools/common/cli/time/cli_rfc3339.h"
 
-#include <cli_rfc3339.h>
 #include <inttypes.h>
 
 static void print_reach(FILE *stream, const struct dgraft_history *history)

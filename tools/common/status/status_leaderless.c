@@ -1,6 +1,6 @@
 /* Finds out why a cluster has no leader (status_check.h). */
-#include "min_max.h"
 #include "status_check.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/membership.h>
 #include <string.h>

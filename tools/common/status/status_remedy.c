@@ -1,10 +1,10 @@
 /* Takes a member's remedy from the table, and fills in the command that it needs (status_text.h). */
 #include "status_text.h"
+#include "tools/common/cli/cli_escape.h"
+#include "wire/posix/tcp_address.h"
 
-#include <cli_escape.h>
 #include <dgraft/membership.h>
 #include <inttypes.h>
-#include <tcp_address.h>
 
 const char *status_text_scheme(const struct status_judgement *judged)
 {

@@ -1,7 +1,7 @@
 /* Prints a node's damaged entries: which nodes it asked, what they answered, and which disk would help. */
 #include "status_view.h"
+#include "tools/common/cli/cli_escape.h"
 
-#include <cli_escape.h>
 #include <dgraft/membership.h>
 #include <inttypes.h>
 #include <stdlib.h>

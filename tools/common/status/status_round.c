@@ -1,6 +1,5 @@
 #include "status_round.h"
-
-#include <cli_stub.h>
+#include "tools/common/cli/cli_stub.h"
 
 void status_round_send(struct status_round *round, struct client_request request)
 {

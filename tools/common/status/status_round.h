@@ -2,8 +2,9 @@
 #ifndef STATUS_ROUND_H
 #define STATUS_ROUND_H
 
+#include "node/client/kv/kv_frontend.h"
+
 #include <jansson.h>
-#include <kv_frontend.h>
 
 /* The caller sets `client` and `asks`, and calls dgraft_client_turn while `waiting` is not 0. */
 struct status_round {

@@ -2,8 +2,8 @@
  *
  * A client that comes by TCP is never advised to move a member: it may know the node only by a tunnel's address. */
 #include "status_text.h"
+#include "tools/common/cli/cli_escape.h"
 
-#include <cli_escape.h>
 #include <dgraft/membership.h>
 #include <inttypes.h>
 

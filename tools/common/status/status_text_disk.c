@@ -1,7 +1,7 @@
 /* Describes the causes that concern a node's disk and the data on it. */
 #include "status_text.h"
+#include "tools/common/cli/cli_escape.h"
 
-#include <cli_escape.h>
 #include <dgraft/membership.h>
 #include <inttypes.h>
 #include <string.h>

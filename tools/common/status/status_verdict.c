@@ -2,11 +2,11 @@
  * share it, and each member gets one remedy. */
 #include "status_verdict.h"
 
-#include "min_max.h"
 #include "status_text.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_wrap.h"
+#include "wire/posix/min_max.h"
 
-#include <cli_escape.h>
-#include <cli_wrap.h>
 #include <dgraft/membership.h>
 #include <inttypes.h>
 #include <string.h>

@@ -2,8 +2,8 @@
 #ifndef BENCH_H
 #define BENCH_H
 
-#include "bench_sizes.h"
-#include "time_units.h"
+#include "tools/lab/bench/processes/bench_sizes.h"
+#include "wire/posix/time_units.h"
 
 #include <dgraft/storage.h>
 

@@ -2,14 +2,14 @@
 #include "bench_arguments.h"
 
 #include "bench_command.h"
-#include "bench_floor.h"
-#include "bench_replica.h"
-#include "bench_report.h"
-#include "time_units.h"
+#include "tools/common/cli/cli_parse.h"
+#include "tools/common/cli/cli_value.h"
+#include "tools/lab/bench/cluster/bench_floor.h"
+#include "tools/lab/bench/cluster/bench_report.h"
+#include "tools/lab/bench/replica/bench_replica.h"
+#include "wire/posix/time_units.h"
 
 #include <argp.h>
-#include <cli_parse.h>
-#include <cli_value.h>
 #include <dgraft/replica.h>
 #include <inttypes.h>
 #include <stdlib.h>

@@ -3,16 +3,16 @@
 #include "bench_command.h"
 
 #include "bench_arguments.h"
-#include "bench_cluster.h"
-#include "bench_replica.h"
-#include "bench_report.h"
-#include "bench_storage_report.h"
-#include "bench_sustained.h"
-#include "bench_transports.h"
-#include "min_max.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_standard.h"
+#include "tools/lab/bench/cluster/bench_cluster.h"
+#include "tools/lab/bench/cluster/bench_report.h"
+#include "tools/lab/bench/cluster/bench_sustained.h"
+#include "tools/lab/bench/replica/bench_replica.h"
+#include "tools/lab/bench/storage/bench_storage_report.h"
+#include "tools/lab/bench/transports/bench_transports.h"
+#include "wire/posix/min_max.h"
 
-#include <cli_escape.h>
-#include <cli_standard.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <linux/magic.h>

@@ -15,7 +15,7 @@
 #define EXPLORE_CANON_H
 
 #include "explore_model.h"
-#include "time_units.h"
+#include "wire/posix/time_units.h"
 
 /* The configuration of every explored core, except for `self`. */
 void explore_canon_config(struct dgraft_config *config, dgraft_node_id self, uint32_t nodes);

@@ -2,11 +2,11 @@
 #include "explore_command.h"
 
 #include "explore.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_parse.h"
+#include "tools/common/cli/cli_value.h"
 
 #include <argp.h>
-#include <cli_escape.h>
-#include <cli_parse.h>
-#include <cli_value.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>

@@ -2,7 +2,7 @@
 #include "explore_history.h"
 
 #include "explore_members.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <assert.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 #include "explore_memory.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <assert.h>
 #include <stdio.h>

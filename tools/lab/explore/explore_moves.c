@@ -4,7 +4,7 @@
 #include "explore_history.h"
 #include "explore_queue.h"
 #include "explore_row.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <assert.h>
 

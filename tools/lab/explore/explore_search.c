@@ -1,6 +1,6 @@
 /* The search. It is breadth-first, so the first execution that breaks a rule is a shortest one. */
-#include "clock.h"
 #include "explore.h"
+#include "wire/posix/clock.h"
 
 #include <assert.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* dgraft_sim: only `raftctl sim`, without the libraries that the other commands need. tests/mutants/run builds it. */
-#include "sim_command.h"
+#include "tools/lab/sim/campaign/sim_command.h"
 
 int main(int argc, char **argv)
 {

@@ -1,7 +1,7 @@
 /* Runs one seed: the loop of events, then healing, and what a healthy cluster must do (sim_run.h). */
 #include "sim_run.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -42,12 +42,12 @@
 #ifndef SIM_RUN_H
 #define SIM_RUN_H
 
-#include "sim_acts.h"
-#include "sim_check.h"
-#include "sim_disk.h"
-#include "sim_network.h"
-#include "sim_queue.h"
-#include "time_units.h"
+#include "node/testing/sim/sim_disk.h"
+#include "node/testing/sim/sim_network.h"
+#include "node/testing/sim/sim_queue.h"
+#include "tools/lab/sim/acts/sim_acts.h"
+#include "tools/lab/sim/checks/sim_check.h"
+#include "wire/posix/time_units.h"
 
 /* Longest path of a flight record. */
 #define SIM_PATH_BYTES 512u

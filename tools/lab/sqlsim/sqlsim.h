@@ -13,8 +13,8 @@
 #ifndef SQLSIM_H
 #define SQLSIM_H
 
-#include "sim_disk.h"
-#include "time_units.h"
+#include "node/testing/sim/sim_disk.h"
+#include "wire/posix/time_units.h"
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -3,11 +3,11 @@
  * A start may know that its whole log is committed. Otherwise it awaits the last commit of its file until it hears a
  * leader. A log loses entries only if all other members have them, so the cluster loses nothing, and the same entries
  * come back. The draws here have their own stream, which leaves all other seeds as they are. */
-#include "min_max.h"
-#include "sql_directory.h"
-#include "sql_image.h"
-#include "sql_transaction.h"
 #include "sqlsim_replica.h"
+#include "tools/sqlite/member/sql_transaction.h"
+#include "tools/sqlite/state/sql_directory.h"
+#include "tools/sqlite/state/sql_image.h"
+#include "wire/posix/min_max.h"
 
 #include <stdio.h>
 

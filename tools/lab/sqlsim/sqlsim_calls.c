@@ -1,6 +1,6 @@
 /* Fakes of the calls that submit and read (sqlsim_replica.h). */
-#include "sql_command.h"
 #include "sqlsim_replica.h"
+#include "tools/sqlite/state/sql_command.h"
 
 #include <stdio.h>
 #include <string.h>

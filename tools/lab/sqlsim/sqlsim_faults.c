@@ -1,8 +1,8 @@
 /* Strikes members with faults, and remembers which troubles each has had. Each kind of fault that a seed draws has a
  * thread for each member, so they overlap. */
-#include "sql_member.h"
 #include "sqlsim_history.h"
 #include "sqlsim_replica.h"
+#include "tools/sqlite/member/sql_member.h"
 
 #define RECOVERY_NS (4 * NS_PER_S)
 

@@ -2,11 +2,11 @@
  *
  * This file adds the accounting of space: a block takes space once it is written or allocated, so a write into a hole
  * can fail, and a deleted file keeps its space while it is open. */
-#include "draft_file.h"
-#include "file_names.h"
-#include "min_max.h"
 #include "sqlsim.h"
-#include "write_all.h"
+#include "storage/names/file_names.h"
+#include "wire/posix/draft_file.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/write_all.h"
 
 #include <errno.h>
 #include <fcntl.h>

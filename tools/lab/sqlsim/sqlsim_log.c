@@ -1,7 +1,7 @@
 /* Elects leaders, commits commands and copies them to the members (sqlsim_log.h). */
-#include "min_max.h"
-#include "sql_command.h"
 #include "sqlsim_replica.h"
+#include "tools/sqlite/state/sql_command.h"
+#include "wire/posix/min_max.h"
 
 #include <utlist.h>
 

@@ -1,7 +1,7 @@
 /* dgraft_sqlite_sim: runs seeds of the simulation (sqlsim.h), each in a process of its own, and sums them up. */
-#include "cli_amount.h"
-#include "clock.h"
 #include "sqlsim.h"
+#include "tools/common/cli/cli_amount.h"
+#include "wire/posix/clock.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* Stands in for SQLite's VFS "unix", on which the extension builds. Temporary and attached files are in memory, and fail
  * when their client has asked for that. No two connections share one, so there are no locks. */
-#include "min_max.h"
 #include "sqlsim.h"
+#include "wire/posix/min_max.h"
 
 #include <sqlite3.h>
 #include <stdio.h>

@@ -1,12 +1,12 @@
 /* Fakes of all that a process offers except files: threads, locks, the clock and random numbers. It has no guests. */
-#include "clock.h"
-#include "fork_count.h"
-#include "library_thread.h"
-#include "sql_claim.h"
-#include "sql_guest.h"
-#include "sql_host.h"
 #include "sqlsim.h"
-#include "standard_error.h"
+#include "tools/sqlite/member/sql_claim.h"
+#include "tools/sqlite/member/sql_guest.h"
+#include "tools/sqlite/member/sql_host.h"
+#include "wire/posix/clock.h"
+#include "wire/posix/fork_count.h"
+#include "wire/posix/library_thread.h"
+#include "wire/posix/standard_error.h"
 
 #include <errno.h>
 #include <poll.h>

@@ -1,11 +1,11 @@
 /* Opens a replica, and calls the functions of its state (sqlsim_replica.h). */
 #include "sqlsim_replica.h"
 
-#include "min_max.h"
-#include "only_voter.h"
-#include "replica_bookmark.h"
-#include "snapshot_state.h"
-#include "without_key.h"
+#include "node/directory/only_voter.h"
+#include "node/replica/base/replica_bookmark.h"
+#include "node/state/snapshot_state.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/without_key.h"
 
 #include <dgraft/log_walk.h>
 #include <dgraft/sealing.h>

@@ -3,7 +3,7 @@
 #ifndef SQLSIM_REPLICA_H
 #define SQLSIM_REPLICA_H
 
-#include "replica_open.h"
+#include "node/replica/base/replica_open.h"
 #include "sqlsim_log.h"
 
 struct dgraft_replica_writer {

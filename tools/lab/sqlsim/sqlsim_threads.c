@@ -1,7 +1,7 @@
 /* Threads are coroutines, and the seed chooses which runs next. Time passes only while all of them wait. A switch also
  * exchanges the thread-local variables, and the extension's static ones if the next thread has another process. */
-#include "min_max.h"
 #include "sqlsim.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <link.h>

@@ -1,9 +1,9 @@
 /* The health and the metrics of an archiver (archive_service.h). */
 #include "archive_service.h"
-#include "min_max.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/http/http_process.h"
+#include "wire/posix/min_max.h"
 
-#include <cli_escape.h>
-#include <http_process.h>
 #include <inttypes.h>
 #include <stdlib.h>
 

@@ -3,10 +3,9 @@
 #ifndef RAFTCTL_ARCHIVE_SERVICE_H
 #define RAFTCTL_ARCHIVE_SERVICE_H
 
-#include "client_options.h"
-
-#include <archiver.h>
-#include <http_server.h>
+#include "tools/common/archive/archiver.h"
+#include "tools/common/http/http_server.h"
+#include "tools/raftctl/common/client_options.h"
 
 struct archive_service {
     const char *program;

@@ -1,7 +1,7 @@
 /* Fetches the backup of each new folder beside the log, and checks and deletes folders (archive_service.h). */
 #include "archive_service.h"
-#include "backup_fetch.h"
-#include "min_max.h"
+#include "tools/raftctl/backup/backup_fetch.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <fcntl.h>

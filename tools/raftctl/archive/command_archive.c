@@ -1,11 +1,11 @@
 /* raftctl archive: follows the committed log of a cluster into files that never change. */
 #include "archive_service.h"
-#include "commands.h"
-#include "min_max.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_parse.h"
+#include "tools/common/cli/cli_value.h"
+#include "tools/raftctl/common/commands.h"
+#include "wire/posix/min_max.h"
 
-#include <cli_escape.h>
-#include <cli_parse.h>
-#include <cli_value.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <time.h>

@@ -1,10 +1,10 @@
 /* Checks a backup's file (backup_check.h). */
 #include "backup_check.h"
+#include "tools/common/kv/kv_owner.h"
+#include "tools/common/kv/kv_snapshot.h"
+#include "tools/raftctl/common/finding_report.h"
 
 #include <dgraft/inspect.h>
-#include <finding_report.h>
-#include <kv_owner.h>
-#include <kv_snapshot.h>
 
 static void note_header(void *context, const char *path, const struct dgraft_snapshot_header *header)
 {

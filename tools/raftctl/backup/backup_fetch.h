@@ -3,9 +3,9 @@
 #define RAFTCTL_BACKUP_FETCH_H
 
 #include "backup_check.h"
+#include "tools/common/status/member_view.h"
 
 #include <limits.h>
-#include <member_view.h>
 
 struct backup {
     const char *program;

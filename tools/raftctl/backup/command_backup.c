@@ -4,19 +4,19 @@
  * one FILE do not disturb each other, and the one that succeeds last stays. A backup for standard output
  * waits in such a file, too: a copy may have to begin again at another server, and only a checked one is passed on. */
 #include "backup_fetch.h"
-#include "client_options.h"
-#include "commands.h"
-#include "json_output.h"
+#include "storage/names/file_names.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_file.h"
+#include "tools/common/cli/cli_parse.h"
+#include "tools/common/cli/cli_stub.h"
+#include "tools/raftctl/common/client_options.h"
+#include "tools/raftctl/common/commands.h"
+#include "tools/raftctl/common/json_output.h"
+#include "wire/posix/draft_file.h"
 
-#include <cli_escape.h>
-#include <cli_file.h>
-#include <cli_parse.h>
-#include <cli_stub.h>
 #include <dgraft/sealing.h>
-#include <draft_file.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <file_names.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,11 +1,11 @@
 /* raftctl snapshot: makes nodes save their state, so that the log before it can be deleted. */
-#include "client_options.h"
-#include "commands.h"
-#include "json_output.h"
-#include "member_view.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_parse.h"
+#include "tools/common/status/member_view.h"
+#include "tools/raftctl/common/client_options.h"
+#include "tools/raftctl/common/commands.h"
+#include "tools/raftctl/common/json_output.h"
 
-#include <cli_escape.h>
-#include <cli_parse.h>
 #include <dgraft/record.h>
 #include <stdio.h>
 #include <stdlib.h>

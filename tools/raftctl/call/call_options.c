@@ -1,10 +1,10 @@
 /* The options and the input of `submit` and `query` (call_options.h). */
 #include "call_options.h"
 
-#include "min_max.h"
-#include "value_file.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/raftctl/store/value_file.h"
+#include "wire/posix/min_max.h"
 
-#include <cli_escape.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>

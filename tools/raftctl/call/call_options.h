@@ -2,7 +2,7 @@
 #ifndef RAFTCTL_CALL_OPTIONS_H
 #define RAFTCTL_CALL_OPTIONS_H
 
-#include "client_options.h"
+#include "tools/raftctl/common/client_options.h"
 
 #include <dgraft/caller.h>
 

@@ -1,9 +1,9 @@
 /* raftctl query: asks a program on replica.h a question. */
 #include "call_options.h"
-#include "commands.h"
-#include "json_output.h"
+#include "tools/common/cli/cli_parse.h"
+#include "tools/raftctl/common/commands.h"
+#include "tools/raftctl/common/json_output.h"
 
-#include <cli_parse.h>
 #include <stdio.h>
 #include <stdlib.h>
 

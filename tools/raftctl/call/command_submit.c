@@ -2,12 +2,12 @@
  *
  * A script may submit a command again after exit code 1, so only the library's NOT_DONE leads to that code. */
 #include "call_options.h"
-#include "commands.h"
-#include "json_output.h"
+#include "tools/common/cli/cli_number.h"
+#include "tools/common/cli/cli_parse.h"
+#include "tools/common/cli/cli_standard.h"
+#include "tools/raftctl/common/commands.h"
+#include "tools/raftctl/common/json_output.h"
 
-#include <cli_number.h>
-#include <cli_parse.h>
-#include <cli_standard.h>
 #include <inttypes.h>
 #include <sodium.h>
 #include <stdio.h>

@@ -2,17 +2,17 @@
 #include "client_options.h"
 
 #include "local_instance.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_stub.h"
+#include "tools/common/cli/cli_value.h"
+#include "wire/posix/tcp_address.h"
 
-#include <cli_escape.h>
-#include <cli_stub.h>
-#include <cli_value.h>
 #include <dgraft/sealing.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <tcp_address.h>
 
 static const struct argp_option options[] = {
     {"servers", 's', "HOST:PORT,...", 0,

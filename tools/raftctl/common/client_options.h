@@ -2,8 +2,9 @@
 #ifndef RAFTCTL_CLIENT_OPTIONS_H
 #define RAFTCTL_CLIENT_OPTIONS_H
 
+#include "node/client/kv/kv_frontend.h"
+
 #include <argp.h>
-#include <kv_frontend.h>
 
 #define EXIT_MISUSE 2
 

@@ -1,9 +1,9 @@
 /* Names the values of fields (field_names.h). Each enum has a switch, so that the compiler reports a missing name. */
 #include "field_names.h"
+#include "node/protocol/request_kinds.h"
 
 #include <dgraft/core.h>
 #include <dgraft/frame.h>
-#include <request_kinds.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -1,15 +1,15 @@
 #include "finding_report.h"
 
 #include "json_output.h"
+#include "node/restore/verdict_visit.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_stub.h"
+#include "tools/common/kv/kv_owner.h"
+#include "tools/common/kv/kv_snapshot.h"
+#include "tools/raftctl/input/input_files.h"
+#include "wire/record/remedies.h"
 
-#include <cli_escape.h>
-#include <cli_stub.h>
-#include <input_files.h>
-#include <kv_owner.h>
-#include <kv_snapshot.h>
-#include <remedies.h>
 #include <string.h>
-#include <verdict_visit.h>
 
 #define REPLICA_CLUSTER "replica" /* the name of every cluster that replica.h has made */
 

@@ -1,6 +1,6 @@
 #include "json_output.h"
+#include "tools/common/cli/cli_escape.h"
 
-#include <cli_escape.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdlib.h>

@@ -1,13 +1,13 @@
 #include "local_instance.h"
+#include "tools/common/cli/cli_config.h"
+#include "tools/common/cli/cli_setting.h"
+#include "wire/posix/tcp_address.h"
 
-#include <cli_config.h>
-#include <cli_setting.h>
 #include <dgraft/stored_state.h>
 #include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <tcp_address.h>
 #include <unistd.h>
 
 #define READS_MAX 30u /* a running node may replace its snapshot during a read */

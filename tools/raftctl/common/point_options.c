@@ -1,14 +1,14 @@
 #include "point_options.h"
+#include "node/restore/restore_finish.h"
+#include "node/restore/stored_archive.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_value.h"
+#include "tools/common/cli/time/cli_rfc3339.h"
+#include "tools/common/cli/time/cli_when.h"
+#include "tools/raftctl/input/input_files.h"
 
-#include <cli_escape.h>
-#include <cli_rfc3339.h>
-#include <cli_value.h>
-#include <cli_when.h>
-#include <input_files.h>
 #include <inttypes.h>
-#include <restore_finish.h>
 #include <stdio.h>
-#include <stored_archive.h>
 
 enum { OPTION_TO = 512, OPTION_BACKUP };
 

@@ -1,12 +1,12 @@
 /* raftctl decode: prints dgraft's datagrams as text, from a packet capture or from a file that contains a single
  * datagram. */
-#include "commands.h"
 #include "decode_datagram.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_parse.h"
+#include "tools/raftctl/common/commands.h"
+#include "tools/raftctl/input/input_files.h"
 
 #include <argp.h>
-#include <cli_escape.h>
-#include <cli_parse.h>
-#include <input_files.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>

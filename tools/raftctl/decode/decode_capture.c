@@ -2,7 +2,7 @@
  * UDP). The file may contain anything, so every length is checked against the bytes that are there. */
 #include "decode_capture.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <arpa/inet.h>
 #include <dgraft/record.h>

@@ -2,16 +2,16 @@
  * would have refused it. */
 #include "decode_datagram.h"
 
-#include "inspect_hint.h"
-#include "json_output.h"
-#include "time_units.h"
+#include "node/client/kv/kv_request.h"
+#include "tools/common/cli/time/cli_rfc3339.h"
+#include "tools/raftctl/common/field_names.h"
+#include "tools/raftctl/common/json_output.h"
+#include "tools/raftctl/inspect/inspect_hint.h"
+#include "wire/posix/time_units.h"
 
-#include <cli_rfc3339.h>
 #include <dgraft/membership.h>
-#include <field_names.h>
 #include <inttypes.h>
 #include <jansson.h>
-#include <kv_request.h>
 #include <stdlib.h>
 #include <string.h>
 

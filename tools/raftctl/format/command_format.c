@@ -1,19 +1,19 @@
 /* raftctl format: makes the directory of a node, for a new cluster or for one that exists. */
-#include "client_options.h"
-#include "commands.h"
 #include "format_from.h"
 #include "format_hint.h"
 #include "format_opaque.h"
 #include "format_options.h"
-#include "point_options.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_parse.h"
+#include "tools/raftctl/common/client_options.h"
+#include "tools/raftctl/common/commands.h"
+#include "tools/raftctl/common/point_options.h"
+#include "tools/raftctl/input/input_files.h"
 
 #include <argp.h>
-#include <cli_escape.h>
-#include <cli_parse.h>
 #include <dgraft/advice.h>
 #include <dgraft/inspect.h>
 #include <dgraft/node.h>
-#include <input_files.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

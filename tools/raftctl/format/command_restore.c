@@ -1,10 +1,10 @@
 /* raftctl restore: makes a node of a new cluster that continues an old one, from a backup or a directory. */
-#include "commands.h"
 #include "format_options.h"
+#include "tools/common/cli/cli_parse.h"
+#include "tools/raftctl/common/commands.h"
+#include "tools/raftctl/input/input_files.h"
 
-#include <cli_parse.h>
 #include <dgraft/restore.h>
-#include <input_files.h>
 
 static const struct argp_option options[] = {
     {"from", 'f', "PATH", 0, "An archive, a backup, or the directory of a node. Use the same files for every member",

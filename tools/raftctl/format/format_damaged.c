@@ -3,15 +3,15 @@
 
 #include "format_sessions.h"
 #include "format_snapshot.h"
+#include "node/state/machine_stream.h"
+#include "storage/names/file_names.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/kv/kv_snapshot.h"
+#include "tools/raftctl/input/input_files.h"
 
-#include <cli_escape.h>
 #include <dgraft/stored_state.h>
 #include <errno.h>
-#include <file_names.h>
-#include <input_files.h>
 #include <inttypes.h>
-#include <kv_snapshot.h>
-#include <machine_stream.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

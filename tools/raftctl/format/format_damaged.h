@@ -3,8 +3,7 @@
 #define RAFTCTL_FORMAT_DAMAGED_H
 
 #include "format_salvage.h"
-
-#include <kv_store.h>
+#include "tools/common/kv/kv_store.h"
 
 struct format_damaged {
     struct format_missing missing;

@@ -2,20 +2,20 @@
 #include "format_from.h"
 
 #include "format_damaged.h"
-#include "point_options.h"
-#include "point_report.h"
+#include "node/restore/restore_finish.h"
+#include "storage/names/file_names.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/kv/kv_owner.h"
+#include "tools/common/kv/kv_snapshot.h"
+#include "tools/common/kv/kv_store.h"
+#include "tools/common/point/point_report.h"
+#include "tools/raftctl/common/point_options.h"
+#include "tools/raftctl/input/input_files.h"
 
-#include <cli_escape.h>
 #include <dgraft/restore.h>
 #include <dgraft/stored_state.h>
-#include <file_names.h>
-#include <input_files.h>
 #include <inttypes.h>
-#include <kv_owner.h>
-#include <kv_snapshot.h>
-#include <kv_store.h>
 #include <limits.h>
-#include <restore_finish.h>
 #include <stdio.h>
 
 #define READS_MAX 5 /* for the directory of a running node, which removes files meanwhile */

@@ -1,16 +1,16 @@
 /* The hint has up to three steps: make the other members, start this one, and add it. */
 #include "format_hint.h"
 
-#include "client_options.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_stub.h"
+#include "tools/raftctl/common/client_options.h"
+#include "tools/raftctl/common/local_instance.h"
+#include "wire/posix/tcp_address.h"
+#include "wire/record/remedies.h"
 
-#include <cli_escape.h>
-#include <cli_stub.h>
 #include <inttypes.h>
-#include <local_instance.h>
-#include <remedies.h>
 #include <stdlib.h>
 #include <string.h>
-#include <tcp_address.h>
 
 /* A time such as "5m" is another entry in each run, and so are the files of a node that runs. */
 static void print_others(const struct format_arguments *arguments, dgraft_index restored)

@@ -1,13 +1,13 @@
 #include "format_join.h"
 
-#include "client_options.h"
-#include "member_view.h"
-#include "time_units.h"
+#include "tools/common/status/member_view.h"
+#include "tools/raftctl/common/client_options.h"
+#include "wire/posix/tcp_address.h"
+#include "wire/posix/time_units.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <tcp_address.h>
 
 static bool comes_by_tcp(const struct format_join *join)
 {

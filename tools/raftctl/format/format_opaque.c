@@ -5,14 +5,14 @@
 #include "format_opaque.h"
 
 #include "format_spool.h"
-#include "min_max.h"
-#include "point_options.h"
-#include "point_report.h"
-#include "whole_snapshot.h"
+#include "node/state/whole_snapshot.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/point/point_report.h"
+#include "tools/raftctl/common/point_options.h"
+#include "tools/raftctl/input/input_files.h"
+#include "wire/posix/min_max.h"
 
-#include <cli_escape.h>
 #include <errno.h>
-#include <input_files.h>
 #include <inttypes.h>
 #include <string.h>
 

@@ -1,10 +1,10 @@
 /* Parses and checks the options of `raftctl format` and `raftctl restore`. */
 #include "format_options.h"
 
-#include "point_options.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_value.h"
+#include "tools/raftctl/common/point_options.h"
 
-#include <cli_escape.h>
-#include <cli_value.h>
 #include <inttypes.h>
 #include <string.h>
 

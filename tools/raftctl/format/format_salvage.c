@@ -5,11 +5,11 @@
 #include "format_salvage.h"
 
 #include "format_sessions.h"
-#include "min_max.h"
+#include "node/client/kv/kv_protocol.h"
+#include "node/state/machine_stream.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/log_walk.h>
-#include <kv_protocol.h>
-#include <machine_stream.h>
 #include <stdio.h>
 
 struct rest {

@@ -2,9 +2,9 @@
  * are not recognized. */
 #include "format_sessions.h"
 
-#include "min_max.h"
+#include "node/state/sessions.h"
+#include "wire/posix/min_max.h"
 
-#include <sessions.h>
 #include <stdlib.h>
 #include <string.h>
 

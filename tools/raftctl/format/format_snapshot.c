@@ -6,14 +6,14 @@
  * length or to the beginning of the file hides the keys after it. */
 #include "format_snapshot.h"
 
-#include "min_max.h"
+#include "node/client/kv/kv_protocol.h"
+#include "node/state/file_read.h"
+#include "node/state/snapshot_state.h"
+#include "tools/common/kv/kv_snapshot.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/inspect.h>
 #include <dgraft/record.h>
-#include <file_read.h>
-#include <kv_protocol.h>
-#include <kv_snapshot.h>
-#include <snapshot_state.h>
 #include <stdlib.h>
 
 enum { PART_BYTES_MAX = KV_PART_BYTES_MIN + 8 + KV_KEY_BYTES_MAX + KV_VALUE_BYTES_MAX };

@@ -2,9 +2,10 @@
 #ifndef RAFTCTL_FORMAT_SNAPSHOT_H
 #define RAFTCTL_FORMAT_SNAPSHOT_H
 
+#include "tools/common/kv/kv_items.h"
+
 #include <dgraft/fs.h>
 #include <dgraft/types.h>
-#include <kv_items.h>
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,14 +1,14 @@
 /* Copies a state and its entries through a temporary file (format_spool.h). */
 #include "format_spool.h"
 
-#include "min_max.h"
+#include "node/directory/marker_files.h"
+#include "node/directory/segment_size.h"
+#include "tools/common/kv/kv_owner.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/session_entry.h>
 #include <errno.h>
-#include <kv_owner.h>
 #include <limits.h>
-#include <marker_files.h>
-#include <segment_size.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>

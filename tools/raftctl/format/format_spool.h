@@ -3,8 +3,9 @@
 #ifndef RAFTCTL_FORMAT_SPOOL_H
 #define RAFTCTL_FORMAT_SPOOL_H
 
+#include "node/restore/restore_finish.h"
+
 #include <dgraft/program.h>
-#include <restore_finish.h>
 #include <stdio.h>
 
 struct spool {

@@ -3,17 +3,17 @@
 
 #include "input_store.h"
 #include "input_unpack.h"
+#include "storage/archive/archive_files.h"
+#include "storage/inspection/rebuilt_headers.h"
+#include "storage/names/file_names.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_number.h"
+#include "tools/common/cli/cli_stub.h"
 
-#include <archive_files.h>
-#include <cli_escape.h>
-#include <cli_number.h>
-#include <cli_stub.h>
 #include <dgraft/program.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <file_names.h>
 #include <limits.h>
-#include <rebuilt_headers.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

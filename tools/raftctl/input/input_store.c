@@ -1,8 +1,8 @@
 /* Holds unpacked files (input_store.h). */
 #include "input_store.h"
 
-#include "min_max.h"
-#include "write_all.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/write_all.h"
 
 #include <errno.h>
 #include <fcntl.h>

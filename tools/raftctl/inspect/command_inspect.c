@@ -1,16 +1,16 @@
 /* raftctl inspect: shows the contents of a node's files. It only reads, and works while the node runs. */
-#include "commands.h"
 #include "inspect_archive.h"
 #include "inspect_follow.h"
+#include "storage/archive/archive_files.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_number.h"
+#include "tools/common/cli/cli_parse.h"
+#include "tools/common/cli/cli_value.h"
+#include "tools/raftctl/common/commands.h"
+#include "tools/raftctl/common/finding_report.h"
+#include "tools/raftctl/input/input_files.h"
 
-#include <archive_files.h>
 #include <argp.h>
-#include <cli_escape.h>
-#include <cli_number.h>
-#include <cli_parse.h>
-#include <cli_value.h>
-#include <finding_report.h>
-#include <input_files.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>

@@ -1,20 +1,20 @@
 /* Checks each folder of an archive, and joins the folders into periods (inspect_archive.h). */
 #include "inspect_archive.h"
 
-#include "min_max.h"
+#include "storage/names/file_names.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/time/cli_rfc3339.h"
+#include "tools/common/cli/time/cli_when.h"
+#include "tools/raftctl/common/archive_folders.h"
+#include "tools/raftctl/common/finding_report.h"
+#include "tools/raftctl/common/json_output.h"
+#include "tools/raftctl/common/point_options.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
-#include <archive_folders.h>
-#include <cli_escape.h>
-#include <cli_rfc3339.h>
-#include <cli_when.h>
 #include <dgraft/advice.h>
-#include <file_names.h>
-#include <finding_report.h>
 #include <inttypes.h>
-#include <json_output.h>
-#include <point_options.h>
 #include <string.h>
-#include <time_units.h>
 
 /* Points that can be restored, without a gap. */
 struct period {

@@ -1,10 +1,10 @@
 /* Shows new batches while a node writes them (inspect_follow.h). */
 #include "inspect_follow.h"
 
-#include "clock.h"
+#include "storage/names/file_names.h"
+#include "tools/common/cli/cli_escape.h"
+#include "wire/posix/clock.h"
 
-#include <cli_escape.h>
-#include <file_names.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <poll.h>

@@ -1,13 +1,13 @@
 /* Describes a record's payload in a few words (inspect_hint.h). */
 #include "inspect_hint.h"
 
-#include "min_max.h"
-#include "time_units.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/kv/kv_command.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
-#include <cli_escape.h>
 #include <dgraft/membership.h>
 #include <inttypes.h>
-#include <kv_command.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -2,7 +2,7 @@
 #include "inspect_history.h"
 
 #include "inspect_sessions.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <stdlib.h>
 

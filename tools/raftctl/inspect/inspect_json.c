@@ -3,10 +3,10 @@
 #include "inspect_object.h"
 #include "inspect_payload.h"
 #include "inspect_view.h"
-#include "json_output.h"
-#include "time_units.h"
-#include <finding_report.h>
-#include <inspect_bulk.h>
+#include "storage/inspection/inspect_bulk.h"
+#include "tools/raftctl/common/finding_report.h"
+#include "tools/raftctl/common/json_output.h"
+#include "wire/posix/time_units.h"
 
 #include <stdlib.h>
 

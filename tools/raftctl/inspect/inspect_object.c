@@ -2,9 +2,8 @@
 #include "inspect_object.h"
 
 #include "inspect_hint.h"
-#include "json_output.h"
-
-#include <cli_rfc3339.h>
+#include "tools/common/cli/time/cli_rfc3339.h"
+#include "tools/raftctl/common/json_output.h"
 
 void inspect_object_entry(json_t *object, const struct dgraft_record *record, enum dgraft_refusal refusal,
                           enum inspect_status status)

@@ -1,6 +1,6 @@
 #include "inspect_other.h"
+#include "storage/names/file_names.h"
 
-#include <file_names.h>
 #include <string.h>
 
 /* The first bytes of each type of file: docs/flight-format.md, wire/sealing/key_file.c, and the formats of packet captures. */

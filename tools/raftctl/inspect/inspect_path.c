@@ -1,7 +1,7 @@
 #include "inspect_path.h"
+#include "storage/names/file_names.h"
 
 #include <errno.h>
-#include <file_names.h>
 #include <stdio.h>
 #include <string.h>
 

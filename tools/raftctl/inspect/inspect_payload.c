@@ -2,11 +2,11 @@
 #include "inspect_payload.h"
 
 #include "inspect_object.h"
-#include "json_output.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/kv/kv_command.h"
+#include "tools/raftctl/common/json_output.h"
 
-#include <cli_escape.h>
 #include <dgraft/membership.h>
-#include <kv_command.h>
 #include <stdlib.h>
 #include <string.h>
 

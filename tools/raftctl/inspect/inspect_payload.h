@@ -2,10 +2,11 @@
 #ifndef INSPECT_PAYLOAD_H
 #define INSPECT_PAYLOAD_H
 
+#include "tools/common/kv/kv_command.h"
+
 #include <dgraft/membership.h>
 #include <dgraft/record.h>
 #include <jansson.h>
-#include <kv_command.h>
 #include <stdio.h>
 
 enum inspect_payload {

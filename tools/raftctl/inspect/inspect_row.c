@@ -2,8 +2,8 @@
 #include "inspect_row.h"
 
 #include "inspect_hint.h"
+#include "tools/common/cli/time/cli_rfc3339.h"
 
-#include <cli_rfc3339.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>

@@ -2,14 +2,14 @@
  * their status, the owner of the files, and whatever the caller collects. */
 #include "inspect_other.h"
 #include "inspect_view.h"
+#include "node/restore/verdict_visit.h"
+#include "tools/common/cli/cli_stub.h"
+#include "tools/common/kv/kv_owner.h"
+#include "tools/raftctl/common/finding_report.h"
+#include "wire/record/remedies.h"
 
-#include <cli_stub.h>
 #include <dgraft/program.h>
-#include <finding_report.h>
-#include <kv_owner.h>
-#include <remedies.h>
 #include <string.h>
-#include <verdict_visit.h>
 
 struct first_pass {
     struct verdict_visitor next;

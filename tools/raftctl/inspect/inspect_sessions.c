@@ -3,9 +3,9 @@
  * That table is exact for sessions that were opened in the entries read so far, and for all sessions once the entries
  * pass the snapshot. Older sessions are known only from their commands, as when a damaged log is rescued. */
 #include "inspect_sessions.h"
+#include "node/state/snapshot_state.h"
+#include "tools/raftctl/format/format_sessions.h"
 
-#include <format_sessions.h>
-#include <snapshot_state.h>
 #include <stdlib.h>
 
 struct inspect_sessions {

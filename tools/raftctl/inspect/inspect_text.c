@@ -4,16 +4,16 @@
 #include "inspect_hint.h"
 #include "inspect_row.h"
 #include "inspect_view.h"
-#include "min_max.h"
+#include "node/restore/verdict_visit.h"
+#include "storage/inspection/inspect_bulk.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_wrap.h"
+#include "tools/common/status/status_view.h"
+#include "wire/posix/min_max.h"
 
-#include <cli_escape.h>
-#include <cli_wrap.h>
-#include <inspect_bulk.h>
 #include <inttypes.h>
-#include <status_view.h>
 #include <stdlib.h>
 #include <string.h>
-#include <verdict_visit.h>
 
 #define HEAD_ROWS      12u
 #define TAIL_ROWS      12u

@@ -1,9 +1,9 @@
 /* Summarizes an inspection in one sentence, and decides which batches and records were requested. */
 #include "inspect_view.h"
+#include "tools/common/status/status_line.h"
 
 #include <dgraft/snapshot_members.h>
 #include <inttypes.h>
-#include <status_line.h>
 #include <string.h>
 
 bool inspect_healthy(const struct inspect_result *result)

@@ -4,8 +4,8 @@
 
 #include "inspect_history.h"
 #include "inspect_payload.h"
+#include "node/directory/apply_marker.h"
 
-#include <apply_marker.h>
 #include <dgraft/verdict.h>
 #include <stdio.h>
 

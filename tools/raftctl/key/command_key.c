@@ -1,11 +1,11 @@
 /* raftctl key: makes key files, and shows which keys they contain. */
-#include "client_options.h"
-#include "commands.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_standard.h"
+#include "tools/common/cli/cli_subcommand.h"
+#include "tools/common/cli/cli_value.h"
+#include "tools/raftctl/common/client_options.h"
+#include "tools/raftctl/common/commands.h"
 
-#include <cli_escape.h>
-#include <cli_standard.h>
-#include <cli_subcommand.h>
-#include <cli_value.h>
 #include <dgraft/sealing.h>
 #include <stdlib.h>
 #include <string.h>

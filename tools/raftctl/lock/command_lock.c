@@ -1,15 +1,15 @@
 /* raftctl lock: runs a command while it holds a lock. lock_lease.h has the protocol, and lock_job.h the processes. */
-#include "client_options.h"
-#include "commands.h"
 #include "lock_job.h"
 #include "lock_lease.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_parse.h"
+#include "tools/common/cli/cli_value.h"
+#include "tools/raftctl/common/client_options.h"
+#include "tools/raftctl/common/commands.h"
+#include "wire/posix/min_max.h"
 
-#include <cli_escape.h>
-#include <cli_parse.h>
-#include <cli_value.h>
 #include <errno.h>
 #include <inttypes.h>
-#include <min_max.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

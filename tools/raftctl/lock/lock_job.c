@@ -1,7 +1,7 @@
 /* Starts the guard and the command, and passes on signals and the terminal (lock_job.h). */
 #include "lock_job.h"
+#include "wire/posix/clock.h"
 
-#include <clock.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>

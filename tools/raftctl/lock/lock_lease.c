@@ -1,8 +1,8 @@
 /* Acquires, renews and releases a lock (lock_lease.h). */
 #include "lock_lease.h"
+#include "wire/posix/min_max.h"
 
 #include <jansson.h>
-#include <min_max.h>
 #include <stdio.h>
 #include <string.h>
 

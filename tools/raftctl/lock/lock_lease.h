@@ -12,8 +12,7 @@
 #define RAFTCTL_LOCK_LEASE_H
 
 #include "lock_store.h"
-
-#include <time_units.h>
+#include "wire/posix/time_units.h"
 
 #define LOCK_LEASE_MAX_NS NS_PER_DAY
 #define LOCK_PATIENCE_NS  (10 * NS_PER_S) /* for one answer */

@@ -1,9 +1,9 @@
 /* Reads, changes and watches the key of a lock (lock_store.h). It uses the engine, because kv.h gives no index. */
 #include "lock_store.h"
+#include "node/client/feed/feed_call.h"
+#include "node/client/kv/kv_request.h"
+#include "wire/posix/clock.h"
 
-#include <clock.h>
-#include <feed_call.h>
-#include <kv_request.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -4,7 +4,8 @@
 #ifndef RAFTCTL_LOCK_STORE_H
 #define RAFTCTL_LOCK_STORE_H
 
-#include <client_engine.h>
+#include "node/client/client_engine.h"
+
 #include <dgraft/feed.h>
 
 #define LOCK_VALUE_BYTES 512u

@@ -1,18 +1,18 @@
 /* raftctl log: prints, searches and follows the entries of a log. It only reads, and works while the node runs. */
-#include "commands.h"
 #include "log_archive.h"
+#include "storage/archive/archive_files.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_number.h"
+#include "tools/common/cli/cli_parse.h"
+#include "tools/common/cli/cli_stub.h"
+#include "tools/common/cli/cli_value.h"
+#include "tools/common/cli/time/cli_when.h"
+#include "tools/common/point/point_report.h"
+#include "tools/raftctl/common/commands.h"
+#include "tools/raftctl/input/input_files.h"
 
-#include <archive_files.h>
 #include <argp.h>
-#include <cli_escape.h>
-#include <cli_number.h>
-#include <cli_parse.h>
-#include <cli_stub.h>
-#include <cli_value.h>
-#include <cli_when.h>
 #include <dgraft/history.h>
-#include <input_files.h>
-#include <point_report.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>

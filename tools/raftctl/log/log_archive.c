@@ -3,10 +3,10 @@
 #include "log_archive.h"
 
 #include "log_print.h"
-#include "min_max.h"
+#include "tools/raftctl/common/archive_folders.h"
+#include "tools/raftctl/inspect/inspect_follow.h"
+#include "wire/posix/min_max.h"
 
-#include <archive_folders.h>
-#include <inspect_follow.h>
 #include <inttypes.h>
 #include <stdlib.h>
 

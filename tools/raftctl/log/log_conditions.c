@@ -2,7 +2,7 @@
 #include "log_conditions.h"
 
 #define HASH_NONFATAL_OOM 1
-#include <kv_scan.h>
+#include "tools/common/kv/kv_scan.h"
 #include <stdlib.h>
 #include <uthash.h>
 #include <xxhash.h>

@@ -6,8 +6,7 @@
 #define LOG_CONDITIONS_H
 
 #include "log_filter.h"
-
-#include <inspect_history.h>
+#include "tools/raftctl/inspect/inspect_history.h"
 
 enum log_condition { LOG_CONDITION_NONE = 0, LOG_CONDITION_HELD, LOG_CONDITION_FAILED, LOG_CONDITION_UNKNOWN };
 

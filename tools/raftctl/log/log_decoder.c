@@ -2,9 +2,9 @@
  * read a long line cannot block the exchange. */
 #include "log_decoder.h"
 
-#include "clock.h"
+#include "tools/common/cli/cli_escape.h"
+#include "wire/posix/clock.h"
 
-#include <cli_escape.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>

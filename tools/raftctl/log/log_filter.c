@@ -1,7 +1,7 @@
 /* Selects entries (log_filter.h). */
 #include "log_filter.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <string.h>
 #include <strings.h>

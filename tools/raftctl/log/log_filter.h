@@ -2,9 +2,10 @@
 #ifndef LOG_FILTER_H
 #define LOG_FILTER_H
 
+#include "tools/common/kv/kv_command.h"
+#include "tools/raftctl/inspect/inspect_hint.h"
+
 #include <dgraft/record.h>
-#include <inspect_hint.h>
-#include <kv_command.h>
 #include <string.h>
 
 /* The kinds of entries, with raftd's commands apart. */

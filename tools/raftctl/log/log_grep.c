@@ -1,7 +1,7 @@
 /* Searches entries for the text of --grep (log_grep.h). */
 #include "log_grep.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <stdlib.h>
 

@@ -2,10 +2,10 @@
 #include "log_kept.h"
 
 #include "log_print.h"
+#include "storage/names/file_names.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/raftctl/input/input_files.h"
 
-#include <cli_escape.h>
-#include <file_names.h>
-#include <input_files.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <string.h>

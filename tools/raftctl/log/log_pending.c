@@ -1,7 +1,7 @@
 /* Says when entries that --follow has printed are committed (log_pending.h). */
 #include "log_pending.h"
+#include "tools/raftctl/inspect/inspect_object.h"
 
-#include <inspect_object.h>
 #include <inttypes.h>
 #include <stdlib.h>
 

@@ -1,13 +1,13 @@
 /* Prints entries and messages for `raftctl log` (log_print.h). */
 #include "log_print.h"
 
-#include "json_output.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/time/cli_rfc3339.h"
+#include "tools/raftctl/common/json_output.h"
+#include "tools/raftctl/inspect/inspect_hint.h"
+#include "tools/raftctl/inspect/inspect_object.h"
+#include "tools/raftctl/inspect/inspect_payload.h"
 
-#include <cli_escape.h>
-#include <cli_rfc3339.h>
-#include <inspect_hint.h>
-#include <inspect_object.h>
-#include <inspect_payload.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdarg.h>

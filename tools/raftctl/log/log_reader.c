@@ -3,9 +3,8 @@
 #include "log_reader.h"
 
 #include "log_grep.h"
-#include "min_max.h"
-
-#include <inspect_follow.h>
+#include "tools/raftctl/inspect/inspect_follow.h"
+#include "wire/posix/min_max.h"
 
 /* Reports a range of entries before the batch at `place`, as far as the filter may select them. Returns whether it did. */
 static bool report_range(const struct log_reader *reader, struct inspect_place place, const char *type,

@@ -9,13 +9,13 @@
 #include "log_pending.h"
 #include "log_raw.h"
 #include "log_reader.h"
+#include "storage/names/file_names.h"
+#include "tools/common/cli/time/cli_rfc3339.h"
+#include "tools/common/kv/kv_owner.h"
+#include "tools/raftctl/inspect/inspect_follow.h"
 
-#include <cli_rfc3339.h>
 #include <errno.h>
-#include <file_names.h>
-#include <inspect_follow.h>
 #include <inttypes.h>
-#include <kv_owner.h>
 #include <stdlib.h>
 
 struct show {

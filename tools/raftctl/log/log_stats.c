@@ -4,11 +4,11 @@
  * ones are shortened and merged. So the counts stay exact, however many keys there are. */
 #include "log_stats.h"
 
-#include "json_output.h"
-#include "min_max.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/raftctl/common/json_output.h"
+#include "tools/raftctl/inspect/inspect_object.h"
+#include "wire/posix/min_max.h"
 
-#include <cli_escape.h>
-#include <inspect_object.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdlib.h>

@@ -2,10 +2,10 @@
 #include "log_summary.h"
 
 #include "log_print.h"
+#include "storage/inspection/inspect_bulk.h"
+#include "tools/raftctl/inspect/inspect_follow.h"
+#include "tools/raftctl/inspect/inspect_path.h"
 
-#include <inspect_bulk.h>
-#include <inspect_follow.h>
-#include <inspect_path.h>
 #include <inttypes.h>
 #include <stdlib.h>
 

@@ -1,14 +1,14 @@
 /* raftctl member: adds, removes, moves, promotes and demotes members, and lists them. */
-#include "client_options.h"
-#include "commands.h"
 #include "member_change.h"
 #include "member_help.h"
 #include "member_report.h"
-#include "time_units.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_number.h"
+#include "tools/common/cli/cli_value.h"
+#include "tools/raftctl/common/client_options.h"
+#include "tools/raftctl/common/commands.h"
+#include "wire/posix/time_units.h"
 
-#include <cli_escape.h>
-#include <cli_number.h>
-#include <cli_value.h>
 #include <dgraft/node.h>
 #include <inttypes.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
 #ifndef RAFTCTL_MEMBER_CHANGE_H
 #define RAFTCTL_MEMBER_CHANGE_H
 
-#include <member_view.h>
+#include "tools/common/status/member_view.h"
 
 struct member_change {
     uint32_t kind; /* enum dgraft_change_kind */

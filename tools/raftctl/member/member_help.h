@@ -2,7 +2,7 @@
 #ifndef RAFTCTL_MEMBER_HELP_H
 #define RAFTCTL_MEMBER_HELP_H
 
-#include <cli_subcommand.h>
+#include "tools/common/cli/cli_subcommand.h"
 
 #define CHANGE_EXIT_HELP "Exit code: 0 done, 1 refused or outcome unknown, 2 misuse."
 

@@ -1,7 +1,7 @@
 /* Judges the progress of a node that is to become a voter (member_progress.h). */
 #include "member_progress.h"
 
-#include "time_units.h"
+#include "wire/posix/time_units.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -5,7 +5,7 @@
 #ifndef RAFTCTL_MEMBER_PROGRESS_H
 #define RAFTCTL_MEMBER_PROGRESS_H
 
-#include <status_json.h>
+#include "tools/common/status/status_json.h"
 
 struct member_max_wait {
     dgraft_time_ns idle_ns; /* without progress, and without any sign of work */

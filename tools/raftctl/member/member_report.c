@@ -1,11 +1,11 @@
 /* Prints the list of members, and the progress of a member that catches up (member_report.h). */
 #include "member_report.h"
 
-#include "json_output.h"
-#include "time_units.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_standard.h"
+#include "tools/raftctl/common/json_output.h"
+#include "wire/posix/time_units.h"
 
-#include <cli_escape.h>
-#include <cli_standard.h>
 #include <dgraft/membership.h>
 #include <inttypes.h>
 #include <stdio.h>

@@ -3,8 +3,7 @@
 #define RAFTCTL_MEMBER_REPORT_H
 
 #include "member_progress.h"
-
-#include <member_view.h>
+#include "tools/common/status/member_view.h"
 
 enum member_list_form { MEMBER_LIST_TABLE, MEMBER_LIST_JSON };
 

@@ -1,15 +1,15 @@
 /* raftctl replay: passes a flight record through a core of this build. It does this in a process of its own: if an
  * assertion of the core ended the recorded node, the same event ends this process, too. */
-#include "commands.h"
 #include "replay_view.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_number.h"
+#include "tools/common/cli/cli_parse.h"
+#include "tools/common/cli/cli_standard.h"
+#include "tools/common/cli/cli_value.h"
+#include "tools/raftctl/common/commands.h"
+#include "tools/raftctl/input/input_files.h"
 
 #include <argp.h>
-#include <cli_escape.h>
-#include <cli_number.h>
-#include <cli_parse.h>
-#include <cli_standard.h>
-#include <cli_value.h>
-#include <input_files.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>

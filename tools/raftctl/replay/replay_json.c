@@ -1,6 +1,6 @@
 /* Prints a flight record for programs: one JSON object per line, in the record's order. */
-#include "json_output.h"
 #include "replay_view.h"
+#include "tools/raftctl/common/json_output.h"
 
 #include <dgraft/frame.h>
 #include <string.h>

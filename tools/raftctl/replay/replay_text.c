@@ -1,8 +1,8 @@
 /* Prints a flight record for people, without the fields of events and actions that are zero. */
 #include "replay_view.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/time/cli_rfc3339.h"
 
-#include <cli_escape.h>
-#include <cli_rfc3339.h>
 #include <dgraft/frame.h>
 #include <inttypes.h>
 #include <string.h>

@@ -2,8 +2,9 @@
 #ifndef RAFTCTL_REPLAY_VIEW_H
 #define RAFTCTL_REPLAY_VIEW_H
 
+#include "tools/raftctl/common/field_names.h"
+
 #include <dgraft/flight.h>
-#include <field_names.h>
 #include <stdio.h>
 
 struct replay_options {

@@ -1,9 +1,9 @@
 /* raftctl serve: watches a cluster, and serves its metrics, its health and a page over HTTP. */
-#include "client_options.h"
-#include "commands.h"
+#include "tools/common/cli/cli_parse.h"
+#include "tools/common/http/http_watch.h"
+#include "tools/raftctl/common/client_options.h"
+#include "tools/raftctl/common/commands.h"
 
-#include <cli_parse.h>
-#include <http_watch.h>
 #include <signal.h>
 #include <stdlib.h>
 

@@ -1,17 +1,17 @@
 /* raftctl status: asks every server for its status, and reports whether the cluster, or one node, is healthy. */
-#include "client_options.h"
-#include "commands.h"
-#include "json_output.h"
-#include "member_view.h"
-#include "status_ask.h"
-#include "status_verdict.h"
-#include "time_units.h"
+#include "tools/common/cli/cli_parse.h"
+#include "tools/common/cli/cli_value.h"
+#include "tools/common/metrics/metrics_fetch.h"
+#include "tools/common/metrics/slow.h"
+#include "tools/common/status/member_view.h"
+#include "tools/common/status/status_ask.h"
+#include "tools/common/status/status_verdict.h"
+#include "tools/common/status/status_writes.h"
+#include "tools/raftctl/common/client_options.h"
+#include "tools/raftctl/common/commands.h"
+#include "tools/raftctl/common/json_output.h"
+#include "wire/posix/time_units.h"
 
-#include <cli_parse.h>
-#include <cli_value.h>
-#include <metrics_fetch.h>
-#include <slow.h>
-#include <status_writes.h>
 #include <stdlib.h>
 #include <unistd.h>
 

@@ -1,10 +1,10 @@
 /* raftctl delete: removes a key. */
-#include "client_options.h"
-#include "commands.h"
 #include "store_change.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_parse.h"
+#include "tools/raftctl/common/client_options.h"
+#include "tools/raftctl/common/commands.h"
 
-#include <cli_escape.h>
-#include <cli_parse.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

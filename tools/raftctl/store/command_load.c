@@ -1,18 +1,18 @@
 /* raftctl load: stores files or the pairs of an export, or compares them with the stored ones. Several requests are
  * under way at once. */
-#include "client_options.h"
-#include "commands.h"
 #include "load_import.h"
 #include "load_lanes.h"
 #include "load_progress.h"
 #include "load_walk.h"
-#include "min_max.h"
-#include "time_units.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_number.h"
+#include "tools/common/cli/cli_parse.h"
+#include "tools/raftctl/common/client_options.h"
+#include "tools/raftctl/common/commands.h"
 #include "value_file.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
-#include <cli_escape.h>
-#include <cli_number.h>
-#include <cli_parse.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>

@@ -1,15 +1,15 @@
 /* raftctl put: stores a value under a key. */
-#include "client_options.h"
-#include "commands.h"
 #include "store_change.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_parse.h"
+#include "tools/common/kv/kv_command.h"
+#include "tools/raftctl/common/client_options.h"
+#include "tools/raftctl/common/commands.h"
 #include "value_file.h"
 
-#include <cli_escape.h>
-#include <cli_parse.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <kv_command.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

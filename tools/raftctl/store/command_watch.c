@@ -1,15 +1,15 @@
 /* raftctl watch: prints the keys of the store and then their changes, or the events of another program. */
-#include "client_options.h"
-#include "commands.h"
-#include "json_output.h"
+#include "node/client/kv/kv_watch.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_parse.h"
+#include "tools/common/cli/cli_value.h"
+#include "tools/raftctl/common/client_options.h"
+#include "tools/raftctl/common/commands.h"
+#include "tools/raftctl/common/json_output.h"
 
-#include <cli_escape.h>
-#include <cli_parse.h>
-#include <cli_value.h>
 #include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
-#include <kv_watch.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

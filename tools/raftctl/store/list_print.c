@@ -1,10 +1,10 @@
 #include "list_print.h"
 
-#include "json_output.h"
+#include "node/client/kv/kv_protocol.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/raftctl/common/json_output.h"
 
-#include <cli_escape.h>
 #include <inttypes.h>
-#include <kv_protocol.h>
 
 static bool print_json(FILE *stream, bool sizes, const struct kv_pair *pair)
 {

@@ -2,7 +2,8 @@
 #ifndef LIST_PRINT_H
 #define LIST_PRINT_H
 
-#include <kv_items.h>
+#include "tools/common/kv/kv_items.h"
+
 #include <stdio.h>
 
 enum list_form {

@@ -1,8 +1,8 @@
 #include "load_import.h"
 
 #include "load_json.h"
+#include "tools/common/cli/cli_escape.h"
 
-#include <cli_escape.h>
 #include <dgraft/record.h>
 #include <errno.h>
 #include <inttypes.h>

@@ -1,9 +1,9 @@
 /* Parses an export (load_json.h). Jansson parses each object. It is given one byte at a time, so that it reads nothing
  * after the object, and the lines can be counted. */
 #include "load_json.h"
+#include "node/client/kv/kv_protocol.h"
 
 #include <jansson.h>
-#include <kv_protocol.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>

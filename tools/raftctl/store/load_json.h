@@ -3,7 +3,8 @@
 #ifndef RAFTCTL_LOAD_JSON_H
 #define RAFTCTL_LOAD_JSON_H
 
-#include <cli_text.h>
+#include "tools/common/cli/cli_text.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>

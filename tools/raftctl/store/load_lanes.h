@@ -2,7 +2,7 @@
 #ifndef LOAD_LANES_H
 #define LOAD_LANES_H
 
-#include "kv_frontend.h"
+#include "node/client/kv/kv_frontend.h"
 
 #include <uthash.h>
 

@@ -1,9 +1,9 @@
 /* Shows the progress of `raftctl load` (load_progress.h). */
 #include "load_progress.h"
 
-#include "time_units.h"
+#include "tools/common/cli/cli_standard.h"
+#include "wire/posix/time_units.h"
 
-#include <cli_standard.h>
 #include <inttypes.h>
 #include <stdio.h>
 

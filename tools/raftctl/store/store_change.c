@@ -1,7 +1,7 @@
 /* Sends one change, and reports why it was not made (store_change.h). */
 #include "store_change.h"
 
-#include "json_output.h"
+#include "tools/raftctl/common/json_output.h"
 
 #include <stdio.h>
 #include <stdlib.h>

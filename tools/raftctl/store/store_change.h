@@ -2,9 +2,8 @@
 #ifndef RAFTCTL_STORE_CHANGE_H
 #define RAFTCTL_STORE_CHANGE_H
 
-#include "client_options.h"
-
-#include <kv_request.h>
+#include "node/client/kv/kv_request.h"
+#include "tools/raftctl/common/client_options.h"
 
 #define EXIT_CONDITION_FAILED 3
 

@@ -1,10 +1,10 @@
 /* Reads values from files, and compares them (value_file.h). */
 #include "value_file.h"
 
-#include "min_max.h"
+#include "node/client/kv/kv_frontend.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
-#include <kv_frontend.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>

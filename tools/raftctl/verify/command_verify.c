@@ -1,13 +1,13 @@
 /* raftctl verify: compares the directories of a cluster's nodes. It only reads, and works while the nodes run. */
-#include "commands.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_parse.h"
+#include "tools/raftctl/common/archive_folders.h"
+#include "tools/raftctl/common/commands.h"
+#include "tools/raftctl/common/finding_report.h"
+#include "tools/raftctl/input/input_files.h"
 #include "verify_view.h"
 
-#include <archive_folders.h>
 #include <argp.h>
-#include <cli_escape.h>
-#include <cli_parse.h>
-#include <finding_report.h>
-#include <input_files.h>
 #include <stdlib.h>
 #include <string.h>
 

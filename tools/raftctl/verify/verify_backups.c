@@ -1,14 +1,14 @@
 /* Compares each backup with the other files: they must have the same entry at the backup's index and, for raftd, give
  * the same keys after it. Another program's saved bytes are not compared, because equal states need not give equal
  * bytes. */
-#include "min_max.h"
+#include "tools/common/kv/kv_owner.h"
+#include "tools/common/kv/kv_snapshot.h"
+#include "tools/common/kv/kv_store.h"
+#include "tools/raftctl/common/point_options.h"
 #include "verify_replicas.h"
+#include "wire/posix/min_max.h"
 
 #include <inttypes.h>
-#include <kv_owner.h>
-#include <kv_snapshot.h>
-#include <kv_store.h>
-#include <point_options.h>
 #include <stdio.h>
 #include <string.h>
 

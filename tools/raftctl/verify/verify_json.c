@@ -1,5 +1,5 @@
 /* Prints one JSON object per line: one for each directory, the findings in order, and a summary. */
-#include "json_output.h"
+#include "tools/raftctl/common/json_output.h"
 #include "verify_view.h"
 
 struct json_view {

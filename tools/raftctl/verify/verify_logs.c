@@ -1,7 +1,7 @@
 /* Compares the logs of all directories in one pass, in the order of indexes, with at most one entry of each log in
  * memory. */
-#include "min_max.h"
 #include "verify_merge.h"
+#include "wire/posix/min_max.h"
 
 #include <string.h>
 

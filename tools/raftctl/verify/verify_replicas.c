@@ -1,13 +1,13 @@
 /* Opens the directories of a cluster's nodes and checks each of them (verify_replicas.h). */
 #include "verify_replicas.h"
 
-#include "min_max.h"
+#include "storage/archive/archive_files.h"
+#include "tools/raftctl/common/finding_report.h"
+#include "wire/posix/min_max.h"
+#include "wire/record/remedies.h"
 
-#include <archive_files.h>
 #include <dgraft/program.h>
-#include <finding_report.h>
 #include <inttypes.h>
-#include <remedies.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>

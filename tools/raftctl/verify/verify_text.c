@@ -1,8 +1,8 @@
 /* Prints a table for people: a row for each directory, then the findings, then a verdict. */
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_wrap.h"
 #include "verify_view.h"
 
-#include <cli_escape.h>
-#include <cli_wrap.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>

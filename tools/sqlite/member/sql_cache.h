@@ -3,7 +3,7 @@
 #ifndef SQL_CACHE_H
 #define SQL_CACHE_H
 
-#include "sql_block.h"
+#include "tools/sqlite/state/sql_block.h"
 
 /* All zero: empty. */
 struct sql_cache {

@@ -1,6 +1,6 @@
 #include "sql_claim.h"
 
-#include "sql_directory.h"
+#include "tools/sqlite/state/sql_directory.h"
 
 #include <errno.h>
 #include <fcntl.h>

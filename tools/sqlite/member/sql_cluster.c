@@ -1,13 +1,13 @@
 /* Waits for the replica on behalf of connections (sql_cluster.h). */
 #include "sql_cluster.h"
 
-#include "cli_escape.h"
-#include "min_max.h"
-#include "replica_open.h"
-#include "sql_ahead.h"
+#include "node/replica/base/replica_open.h"
 #include "sql_outcome.h"
 #include "sql_process.h"
 #include "sql_sibling.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/sqlite/member/ahead/sql_ahead.h"
+#include "wire/posix/min_max.h"
 
 #include <inttypes.h>
 #include <poll.h>

@@ -5,8 +5,8 @@
 #define SQL_CLUSTER_H
 
 #include "sql_gate.h"
-#include "sql_machine.h"
 #include "sql_report.h"
+#include "tools/sqlite/state/sql_machine.h"
 
 #include <stdatomic.h>
 

@@ -1,12 +1,12 @@
 /* Sends a connection's calls to the member (sql_guest.h). */
 #include "sql_guest.h"
 
-#include "c_locale.h"
-#include "min_max.h"
 #include "sql_cache.h"
 #include "sql_process.h"
 #include "sql_socket.h"
-#include "write_all.h"
+#include "wire/posix/c_locale.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/write_all.h"
 
 #include <errno.h>
 #include <poll.h>

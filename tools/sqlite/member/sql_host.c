@@ -1,11 +1,11 @@
 /* Accepts guests, checks their permissions, and carries out their calls (sql_host.h). */
 #include "sql_host.h"
 
-#include "c_locale.h"
-#include "min_max.h"
 #include "sql_process.h"
 #include "sql_socket.h"
-#include "write_all.h"
+#include "wire/posix/c_locale.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/write_all.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,10 +1,10 @@
 /* Finds the member, again and again (sql_link.h). */
 #include "sql_link.h"
 
-#include "c_locale.h"
-#include "min_max.h"
 #include "sql_process.h"
 #include "sql_startup.h"
+#include "wire/posix/c_locale.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,16 +1,16 @@
 /* Starts and closes members (sql_member.h). */
 #include "sql_member.h"
 
-#include "c_locale.h"
-#include "clock.h"
-#include "file_names.h"
-#include "only_voter.h"
-#include "replica_open.h"
-#include "sql_ahead.h"
+#include "node/directory/only_voter.h"
+#include "node/replica/base/replica_open.h"
 #include "sql_claim.h"
 #include "sql_process.h"
 #include "sql_sibling.h"
 #include "sql_startup.h"
+#include "storage/names/file_names.h"
+#include "tools/sqlite/member/ahead/sql_ahead.h"
+#include "wire/posix/c_locale.h"
+#include "wire/posix/clock.h"
 
 #include <dgraft/sealing.h>
 #include <errno.h>

@@ -1,8 +1,8 @@
 #include "sql_pace.h"
 
-#include "min_max.h"
-#include "sql_command.h"
-#include "time_units.h"
+#include "tools/sqlite/state/sql_command.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
 #include <dgraft/replica.h>
 

@@ -1,9 +1,9 @@
 #include "sql_process.h"
 
-#include "clock.h"
-#include "fork_count.h"
-#include "library_thread.h"
-#include "sql_map.h"
+#include "tools/sqlite/state/sql_map.h"
+#include "wire/posix/clock.h"
+#include "wire/posix/fork_count.h"
+#include "wire/posix/library_thread.h"
 
 #include <stdlib.h>
 #include <time.h>

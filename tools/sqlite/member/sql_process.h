@@ -4,7 +4,7 @@
 #ifndef SQL_PROCESS_H
 #define SQL_PROCESS_H
 
-#include "time_units.h"
+#include "wire/posix/time_units.h"
 
 #include <pthread.h>
 #include <stdbool.h>

@@ -1,9 +1,9 @@
 /* Queues a member's writers, and asks for, keeps and gives the write token (sql_queue.h). */
 #include "sql_queue.h"
 
-#include "min_max.h"
 #include "sql_process.h"
 #include "sql_space.h"
+#include "wire/posix/min_max.h"
 
 #include <stdio.h>
 #include <utlist.h>

@@ -1,8 +1,8 @@
 #include "sql_report.h"
 
-#include "cli_escape.h"
-#include "file_errors.h"
-#include "sql_machine.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/sqlite/state/sql_machine.h"
+#include "wire/posix/file_errors.h"
 
 #include <errno.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 #include "sql_sibling.h"
 
-#include "min_max.h"
 #include "sql_transaction.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <fcntl.h>

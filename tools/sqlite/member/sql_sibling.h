@@ -2,8 +2,8 @@
 #ifndef SQL_SIBLING_H
 #define SQL_SIBLING_H
 
-#include "sql_directory.h"
 #include "sql_report.h"
+#include "tools/sqlite/state/sql_directory.h"
 
 /* `import` and `restore` write the stub file under this name before the directory gets any data, and rename it last. */
 #define SQL_DRAFT_SUFFIX ".dgraft-card"

@@ -1,7 +1,7 @@
 #include "sql_socket.h"
 
-#include "brief_poll.h"
 #include "sql_process.h"
+#include "wire/posix/brief_poll.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,10 +1,10 @@
 /* Turns what SQLite writes into commands (sql_transaction.h). */
 #include "sql_transaction.h"
 
-#include "c_locale.h"
-#include "min_max.h"
 #include "sql_process.h"
 #include "sql_space.h"
+#include "wire/posix/c_locale.h"
+#include "wire/posix/min_max.h"
 
 #include <endian.h>
 #include <errno.h>

@@ -4,7 +4,7 @@
 #define SQL_TRANSACTION_H
 
 #include "sql_queue.h"
-#include "sql_spool.h"
+#include "tools/sqlite/state/sql_spool.h"
 
 struct sql_transaction {
     struct sql_queue *queue;

@@ -1,14 +1,14 @@
 /* `dgraft-sqlite import`, `restore` and `export`: each loads its source into a state, and publishes that (sql_target.h). */
-#include "node_system.h"
-#include "point_report.h"
-#include "replica_open.h"
-#include "sql_link.h"
+#include "node/replica/base/replica_open.h"
+#include "node/system/node_system.h"
 #include "sql_rescue.h"
 #include "sql_system.h"
 #include "sql_target.h"
 #include "sql_wal_check.h"
+#include "storage/archive/archive_files.h"
+#include "tools/common/point/point_report.h"
+#include "tools/sqlite/member/sql_link.h"
 
-#include <archive_files.h>
 #include <dgraft/restore.h>
 #include <errno.h>
 #include <fcntl.h>

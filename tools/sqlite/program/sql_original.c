@@ -1,9 +1,9 @@
 #include "sql_original.h"
 
-#include "cli_stub.h"
-#include "draft_file.h"
 #include "sql_system.h"
 #include "sql_wal_check.h"
+#include "tools/common/cli/cli_stub.h"
+#include "wire/posix/draft_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -3,7 +3,7 @@
 #ifndef SQL_ORIGINAL_H
 #define SQL_ORIGINAL_H
 
-#include "sql_sibling.h"
+#include "tools/sqlite/member/sql_sibling.h"
 
 #define SQL_ORIGINAL_SUFFIX ".plain"
 

@@ -1,12 +1,12 @@
 /* dgraft-sqlite: parses the command line (sql_program.h). */
 #include "sql_program.h"
 
-#include "cli_escape.h"
-#include "cli_parse.h"
-#include "cli_standard.h"
-#include "cli_value.h"
-#include "cli_when.h"
-#include "http_address.h"
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_parse.h"
+#include "tools/common/cli/cli_standard.h"
+#include "tools/common/cli/cli_value.h"
+#include "tools/common/cli/time/cli_when.h"
+#include "tools/common/http/http_address.h"
 
 #include <dgraft/status.h>
 #include <errno.h>

@@ -2,7 +2,7 @@
 #ifndef SQL_PROGRAM_H
 #define SQL_PROGRAM_H
 
-#include "sql_member.h"
+#include "tools/sqlite/member/sql_member.h"
 
 struct http_address;
 

@@ -1,10 +1,10 @@
 #include "sql_replay.h"
 
-#include "replica_bookmark.h"
-#include "sql_directory.h"
-#include "sql_filter.h"
-#include "sql_sibling.h"
-#include "sql_transaction.h"
+#include "node/replica/base/replica_bookmark.h"
+#include "tools/sqlite/member/sql_sibling.h"
+#include "tools/sqlite/member/sql_transaction.h"
+#include "tools/sqlite/state/sql_directory.h"
+#include "tools/sqlite/state/sql_filter.h"
 
 #include <dgraft/log_walk.h>
 #include <errno.h>

@@ -3,7 +3,7 @@
 #ifndef SQL_REPLAY_H
 #define SQL_REPLAY_H
 
-#include "sql_state.h"
+#include "tools/sqlite/state/sql_state.h"
 
 /* Fills a cleared state, whose `directory` is the member's, and is not changed. The copy is a file without a name in
  * `work`, which is retained. The log may not reach far enough to make it whole. *is_doubtful is set if

@@ -1,8 +1,8 @@
 #include "sql_rescue.h"
 
-#include "file_names.h"
 #include "sql_replay.h"
-#include "sql_sibling.h"
+#include "storage/names/file_names.h"
+#include "tools/sqlite/member/sql_sibling.h"
 
 #include <dgraft/verdict.h>
 #include <fcntl.h>

@@ -2,7 +2,7 @@
 #ifndef SQL_SYSTEM_H
 #define SQL_SYSTEM_H
 
-#include "sql_preload.h"
+#include "tools/sqlite/vfs/sql_preload.h"
 
 #include <sqlite3.h>
 #include <stddef.h>

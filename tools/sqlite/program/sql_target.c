@@ -1,7 +1,7 @@
 #include "sql_target.h"
 
-#include "draft_file.h"
-#include "sql_member.h"
+#include "tools/sqlite/member/sql_member.h"
+#include "wire/posix/draft_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -4,7 +4,7 @@
 #define SQL_TARGET_H
 
 #include "sql_original.h"
-#include "sql_stub.h"
+#include "tools/sqlite/member/sql_stub.h"
 
 #include <sys/stat.h>
 

@@ -1,8 +1,8 @@
 /* Applies commands (sql_machine.h). The file is written without the lock, and each command becomes visible at once, when
  * it is stored. One that finds no room changes nothing that a reader can see. The replica then hands its batch over
  * again, so the results of the commands before it are remembered. */
-#include "min_max.h"
 #include "sql_machine_parts.h"
+#include "wire/posix/min_max.h"
 
 #include <string.h>
 

@@ -1,8 +1,8 @@
 #include "sql_block.h"
 
-#include "file_errors.h"
-#include "min_max.h"
-#include "write_all.h"
+#include "wire/posix/file_errors.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/write_all.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -4,7 +4,7 @@
 #ifndef SQL_BLOCK_H
 #define SQL_BLOCK_H
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <stdbool.h>
 #include <stddef.h>

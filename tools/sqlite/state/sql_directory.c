@@ -1,6 +1,6 @@
 #include "sql_directory.h"
 
-#include "draft_file.h"
+#include "wire/posix/draft_file.h"
 
 #include <dgraft/fs.h>
 #include <errno.h>

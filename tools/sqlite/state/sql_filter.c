@@ -1,8 +1,8 @@
 #include "sql_filter.h"
 
-#include "file_names.h"
-#include "snapshot_state.h"
+#include "node/state/snapshot_state.h"
 #include "sql_directory.h"
+#include "storage/names/file_names.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -5,7 +5,7 @@
 #ifndef SQL_FILTER_H
 #define SQL_FILTER_H
 
-#include "sessions.h"
+#include "node/state/sessions.h"
 #include "sql_state.h"
 
 #include <dgraft/log_walk.h>

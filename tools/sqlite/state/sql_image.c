@@ -1,8 +1,8 @@
 /* The database file and its views (sql_image.h). */
 #include "sql_image.h"
 
-#include "min_max.h"
 #include "sql_spool.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <fcntl.h>

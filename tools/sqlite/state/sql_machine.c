@@ -1,9 +1,9 @@
 /* Opens, replaces and closes the state, and reports its failures (sql_machine.h). */
-#include "c_locale.h"
 #include "sql_machine_parts.h"
+#include "wire/posix/c_locale.h"
 
-#include "min_max.h"
 #include "sql_spool.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/advice.h>
 #include <errno.h>

@@ -6,7 +6,7 @@
 #ifndef SQL_MACHINE_H
 #define SQL_MACHINE_H
 
-#include "machine_footprint.h"
+#include "node/state/machine_footprint.h"
 #include "sql_directory.h"
 #include "sql_reserve.h"
 

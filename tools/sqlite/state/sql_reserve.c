@@ -1,8 +1,8 @@
 #include "sql_reserve.h"
 
-#include "min_max.h"
 #include "sql_block.h"
 #include "sql_directory.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <fcntl.h>

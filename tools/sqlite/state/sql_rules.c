@@ -1,6 +1,6 @@
 #include "sql_rules.h"
 
-#include "time_units.h"
+#include "wire/posix/time_units.h"
 
 #define ANSWER_NS (2 * NS_PER_S)
 

@@ -1,7 +1,7 @@
 /* Saves the state for the replica, and writes checkpoints (sql_machine.h). */
 #include "sql_machine_parts.h"
 
-#include "library_thread.h"
+#include "wire/posix/library_thread.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 #include "sql_spool.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <fcntl.h>

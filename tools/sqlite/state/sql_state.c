@@ -1,8 +1,8 @@
 /* Changes, saves and loads the state (sql_state.h). */
 #include "sql_state.h"
 
-#include "min_max.h"
 #include "sql_spool.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <pthread.h>

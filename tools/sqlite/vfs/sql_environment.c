@@ -1,6 +1,6 @@
 #include "sql_environment.h"
 
-#include "c_locale.h"
+#include "wire/posix/c_locale.h"
 
 #include <limits.h>
 #include <stdio.h>

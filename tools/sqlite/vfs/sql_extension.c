@@ -1,11 +1,11 @@
 /* The entry points (dgraft/sqlite.h). The library does not link SQLite, because many programs bring their own copy. It
  * gets SQLite's functions from the loader of extensions, or else from the program, by weak symbols. */
 #define SQLITE_CORE /* the names of those functions are not macros here */
-#include "min_max.h"
 #include "sql_preload.h"
-#include "sql_process.h"
 #include "sql_vfs.h"
-#include "standard_error.h"
+#include "tools/sqlite/member/sql_process.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/standard_error.h"
 
 #include <dgraft/sqlite.h>
 #include <stdio.h>

@@ -8,12 +8,12 @@
  * order fail, instead of losing a commit. */
 #include "sql_file.h"
 
-#include "c_locale.h"
-#include "min_max.h"
 #include "sql_journal.h"
 #include "sql_plain.h"
-#include "sql_process.h"
 #include "sql_watch.h"
+#include "tools/sqlite/member/sql_process.h"
+#include "wire/posix/c_locale.h"
+#include "wire/posix/min_max.h"
 
 #include <stdlib.h>
 #include <string.h>

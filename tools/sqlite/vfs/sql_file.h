@@ -2,7 +2,7 @@
 #ifndef SQL_FILE_H
 #define SQL_FILE_H
 
-#include "sql_link.h"
+#include "tools/sqlite/member/sql_link.h"
 
 #include <sqlite3ext.h>
 

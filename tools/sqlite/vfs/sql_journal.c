@@ -1,7 +1,7 @@
 #include "sql_journal.h"
 
-#include "min_max.h"
-#include "sql_directory.h"
+#include "tools/sqlite/state/sql_directory.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <stdlib.h>

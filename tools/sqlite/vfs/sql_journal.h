@@ -2,8 +2,8 @@
 #ifndef SQL_JOURNAL_H
 #define SQL_JOURNAL_H
 
-#include "sql_report.h"
-#include "sql_spool.h"
+#include "tools/sqlite/member/sql_report.h"
+#include "tools/sqlite/state/sql_spool.h"
 
 struct sql_journal {
     sqlite3_file base;

@@ -1,6 +1,6 @@
 #include "sql_plain.h"
 
-#include "sql_process.h"
+#include "tools/sqlite/member/sql_process.h"
 
 #define JOURNAL_HEADER_BYTES 28
 

@@ -2,8 +2,8 @@
  * `seen` and `due_ns`. */
 #include "sql_watch.h"
 
-#include "sql_link.h"
-#include "sql_process.h"
+#include "tools/sqlite/member/sql_link.h"
+#include "tools/sqlite/member/sql_process.h"
 
 #include <stdio.h>
 #include <string.h>

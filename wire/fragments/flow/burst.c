@@ -2,9 +2,9 @@
 #include "burst.h"
 
 #include "connections.h"
-#include "fragment_parts.h"
-#include "min_max.h"
-#include "pieces.h"
+#include "wire/fragments/fragment_parts.h"
+#include "wire/posix/min_max.h"
+#include "wire/transport/pieces.h"
 
 #include <dgraft/sealing.h>
 

@@ -2,8 +2,8 @@
  * they are multiplied by bytes. */
 #include "delivery.h"
 
-#include "min_max.h"
-#include "time_units.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
 #define HORIZON_NS        (120 * NS_PER_MS)
 #define QUEUE_NS          (60 * NS_PER_MS) /* also covers receivers that are busy for a moment */

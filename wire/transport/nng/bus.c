@@ -10,9 +10,9 @@
  * host of this node gets another address, the node listens there, and dials all peers again. */
 #include "bus_links.h"
 #include "bus_parts.h"
-#include "min_max.h"
 #include "nng_start.h"
-#include "time_units.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 #define DGRAFT_BUS_PARTS_H
 
 #include "nng_endpoints.h"
-#include "udp_parts.h"
+#include "wire/transport/udp/udp_parts.h"
 
 #define BUS_URL_BYTES DGRAFT_NNG_URL_BYTES
 

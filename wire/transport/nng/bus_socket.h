@@ -4,7 +4,7 @@
 
 #include "bus_drops.h"
 #include "bus_inbox.h"
-#include "pieces.h"
+#include "wire/transport/pieces.h"
 
 struct bus_socket {
     nng_socket handle;

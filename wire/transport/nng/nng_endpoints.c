@@ -16,9 +16,9 @@
  *   - nng 1.9 to 1.11 free a dialer whose attempt is just completing, and abort (nng's issue 2208). */
 #include "nng_endpoints.h"
 
-#include "clock.h"
-#include "library_thread.h"
-#include "time_units.h"
+#include "wire/posix/clock.h"
+#include "wire/posix/library_thread.h"
+#include "wire/posix/time_units.h"
 
 #include <dgraft/advice.h>
 #include <netdb.h>

@@ -6,11 +6,11 @@
  * wait for a thread that may. */
 #include "nng_start.h"
 
-#include "library_thread.h"
-#include "min_max.h"
 #include "nng_endpoints.h"
-#include "nng_warning.h"
-#include "time_units.h"
+#include "wire/posix/library_thread.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/nng_warning.h"
+#include "wire/posix/time_units.h"
 
 #include <fcntl.h>
 #include <limits.h>

@@ -20,7 +20,7 @@
  * while a question from it waits to be received, nng keeps using it, and crashes at the next question (its issue
  * 1959). */
 #include "bus_parts.h"
-#include "pieces.h"
+#include "wire/transport/pieces.h"
 
 #include <poll.h>
 #include <stdio.h>

@@ -3,12 +3,12 @@
  * If a connection is accepted but not greeted, a balancer may have chosen a member that hangs, or a tunnel may be slow.
  * So after a wait (tcp_max_wait.h), the client keeps it as a *spare* while it tries others, and uses the first one that
  * is greeted. */
-#include "c_locale.h"
 #include "tcp_links.h"
+#include "wire/posix/c_locale.h"
 
-#include "min_max.h"
 #include "tcp_max_wait.h"
-#include "time_units.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -11,7 +11,7 @@
 #ifndef DGRAFT_TCP_ITEMS_H
 #define DGRAFT_TCP_ITEMS_H
 
-#include "pieces.h"
+#include "wire/transport/pieces.h"
 
 #include <dgraft/types.h>
 

@@ -1,7 +1,7 @@
 /* Queues, sends and receives on a set of links (tcp_links.h). */
 #include "tcp_links.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <netinet/tcp.h>

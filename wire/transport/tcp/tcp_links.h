@@ -2,9 +2,9 @@
 #ifndef DGRAFT_TCP_LINKS_H
 #define DGRAFT_TCP_LINKS_H
 
-#include "clock.h"
 #include "tcp.h"
 #include "tcp_items.h"
+#include "wire/posix/clock.h"
 
 #include <sys/epoll.h>
 

@@ -1,7 +1,7 @@
 #include "tcp_max_wait.h"
 
-#include "min_max.h"
-#include "time_units.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
 #define WAIT_MIN_NS    (900 * NS_PER_MS) /* less than the longest wait between two attempts */
 #define WAIT_MAX_NS    (30 * NS_PER_S)

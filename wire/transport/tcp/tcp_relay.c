@@ -1,8 +1,8 @@
 /* The filter and the sockets of the relay (tcp_relay.h). */
 #include "tcp_relay.h"
 
-#include "fragment_format.h"
-#include "udp_parts.h"
+#include "wire/fragments/fragment_format.h"
+#include "wire/transport/udp/udp_parts.h"
 
 #include <dgraft/frame.h>
 #include <dgraft/sealing.h>

@@ -5,8 +5,8 @@
  * use the relay, whose socket counts as another known link. */
 #include "tcp_relay.h"
 
-#include "min_max.h"
-#include "time_units.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,11 +1,11 @@
 /* The udp transport: opening, peers, closing. udp_send.c sends and udp_receive.c receives. */
-#include "c_locale.h"
-#include "sparse_memory.h"
 #include "udp_parts.h"
+#include "wire/posix/c_locale.h"
+#include "wire/posix/sparse_memory.h"
+#include "wire/record/remedies.h"
 
 #include <dgraft/advice.h>
 #include <errno.h>
-#include <remedies.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,8 +4,8 @@
  * of udp_path.c test it, and a peer that did not answer the last one is sent datagrams directly. Small datagrams,
  * including heartbeats and votes, are always sent directly. If the group fails, entries are delayed for a moment, but
  * no leader is deposed. */
-#include "c_locale.h"
 #include "udp_parts.h"
+#include "wire/posix/c_locale.h"
 
 #include <errno.h>
 #include <ifaddrs.h>

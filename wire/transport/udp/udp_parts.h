@@ -8,10 +8,10 @@
 #ifndef DGRAFT_UDP_PARTS_H
 #define DGRAFT_UDP_PARTS_H
 
-#include "pieces.h"
-#include "tcp.h"
 #include "udp_names.h"
-#include "without_key.h"
+#include "wire/posix/without_key.h"
+#include "wire/transport/pieces.h"
+#include "wire/transport/tcp/tcp.h"
 
 #include <dgraft/transport.h>
 

@@ -23,9 +23,9 @@
  *       16      4  id of the receiver of the probe, as its sender knows it; 0: all that receive the multicast group
  *       20      4  id of the sender of this datagram; 0: unknown
  *       24      8  mark of bytes 0 to 23, which nobody can make without the cluster's key; 0: there is no key */
-#include "clock.h"
-#include "min_max.h"
 #include "udp_parts.h"
+#include "wire/posix/clock.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/record.h>
 #include <dgraft/sealing.h>

@@ -2,8 +2,8 @@
  * are borrowed for the call are copied if they are small, and flushed at once if they are large.
  *
  * No function here fails: datagrams that the operating system refuses are counted, and are lost. */
-#include "min_max.h"
 #include "udp_parts.h"
+#include "wire/posix/min_max.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -1,12 +1,12 @@
 /* Sets options of sockets, reads their addresses, and replaces the socket if the host has lost its address. */
-#include "c_locale.h"
 #include "udp_parts.h"
+#include "wire/posix/c_locale.h"
+#include "wire/record/remedies.h"
 
 #include <dgraft/advice.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/udp.h>
-#include <remedies.h>
 #include <string.h>
 #include <unistd.h>
 

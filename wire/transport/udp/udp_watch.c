@@ -3,9 +3,9 @@
  *
  * A sealed datagram has such bits: the first encrypted ones. Others have none. So if several of them are under way, a
  * marker with random bits goes between them. It looks like a late answer to a probe, which every version ignores. */
-#include "min_max.h"
-#include "time_units.h"
 #include "udp_parts.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
 #include <dgraft/record.h>
 #include <dgraft/sealing.h>

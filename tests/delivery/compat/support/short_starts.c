@@ -1,5 +1,5 @@
 /* Linked with --wrap, it makes a member draw a new start after 8 KiB instead of 64 GiB, and print a line each time. */
-#include "seal_ciphers.h"
+#include "wire/sealing/seal_ciphers.h"
 
 #include <stdio.h>
 #include <string.h>

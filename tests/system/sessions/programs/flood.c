@@ -3,7 +3,7 @@
  * A third is not sealed, a third has another key, and a third copies its header from what the nodes say to each other:
  * these cost a node most, because only the seal tells them from a peer's. Without a key file ("") none is sealed.
  */
-#include "harness.h"
+#include "tests/support/harness.h"
 
 #include <dgraft/frame.h>
 #include <dgraft/sealing.h>

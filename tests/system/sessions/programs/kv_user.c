@@ -6,10 +6,11 @@
  * Some threads put, and some raise a counter by compare-and-set. It prints how many commands the cluster must have
  * applied, and the value that the counter must have. Two conditions are sent at the beginning and again at the end,
  * as a retry would: both must keep their outcome, although the opposite would be true by then. */
-#include <client_state.h>
+#include "node/client/client_state.h"
+#include "node/client/kv/kv_frontend.h"
+#include "node/client/kv/kv_request.h"
+
 #include <dgraft/kv.h>
-#include <kv_frontend.h>
-#include <kv_request.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>

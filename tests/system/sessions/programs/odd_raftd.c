@@ -4,11 +4,12 @@
  *   forgets  it loses the key "a" when it loads a snapshot
  *   rots     the value of the key "r" changes in its memory
  *   old      it understands only version 1 of the commands */
+#include "node/client/kv/kv_protocol.h"
+#include "tools/common/kv/kv_owner.h"
+#include "tools/common/kv/kv_service.h"
+#include "tools/common/kv/kv_snapshot.h"
+
 #include <dgraft/node.h>
-#include <kv_owner.h>
-#include <kv_protocol.h>
-#include <kv_service.h>
-#include <kv_snapshot.h>
 
 #include <stdio.h>
 #include <string.h>

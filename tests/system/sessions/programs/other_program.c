@@ -1,10 +1,10 @@
 /* other_program DIRECTORY ADDRESS command|lookalike|snapshot|serve [NAME]: a program on node.h that is not raftd. It
  * commits one command in a formatted directory: its own; one that reads like a DELETE of raftd; its own, followed by a
  * snapshot; or its own, and goes on until it is killed. */
-#include "harness.h"
+#include "node/client/kv/kv_protocol.h"
+#include "tests/support/harness.h"
 
 #include <dgraft/node.h>
-#include <kv_protocol.h>
 
 #include <semaphore.h>
 #include <stdio.h>

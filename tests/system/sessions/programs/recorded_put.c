@@ -1,7 +1,7 @@
 /* recorded_put SERVERS FILE KEY VALUE: puts a value, and leaves the datagram that asked for it in FILE, as somebody on
  * the way could. The session stays open, as that of a client that died.
  */
-#include <kv_frontend.h>
+#include "node/client/kv/kv_frontend.h"
 
 #include <stdio.h>
 #include <stdlib.h>

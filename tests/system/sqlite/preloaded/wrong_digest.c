@@ -1,5 +1,5 @@
 /* Preloaded into a member, it stands for faulty memory: while the file `wrong` exists, the state has another digest. */
-#include "sql_rules.h"
+#include "tools/sqlite/state/sql_rules.h"
 
 #include <dlfcn.h>
 #include <stdint.h>

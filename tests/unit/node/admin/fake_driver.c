@@ -1,11 +1,11 @@
 #include "fake_driver.h"
+#include "node/driver/private/driver_backup.h"
+#include "node/driver/private/driver_private.h"
+#include "node/state/sessions.h"
 
 #include <dgraft/metrics.h>
 
 #include <assert.h>
-#include <driver_backup.h>
-#include <driver_private.h>
-#include <sessions.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,13 +1,13 @@
 /* Who may ask what: the options that turn the answers to raftctl on, and the monitors' key. */
-#include "admin_payload.h"
-#include "harness.h"
+#include "node/client/kv/kv_frontend.h"
+#include "node/protocol/admin_payload.h"
+#include "tests/support/harness.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/node.h>
 #include <dgraft/replica.h>
 #include <ftw.h>
 #include <jansson.h>
-#include <kv_frontend.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* What a node that repairs its log answers to STATUS. */
-#include <admin_status.h>
+#include "node/admin/admin_status.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/advice.h>

@@ -1,9 +1,9 @@
 /* A scheduler for client_host.h on the virtual clock (client_tasks.h). */
 #include "client_tasks.h"
+#include "node/client/caller/caller_request.h"
+#include "node/testing/sim/sim_task.h"
 
-#include <caller_request.h>
 #include <criterion/criterion.h>
-#include <sim_task.h>
 
 enum { TASKS_MAX = 8 };
 

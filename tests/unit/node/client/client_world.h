@@ -3,8 +3,9 @@
 #ifndef CLIENT_WORLD_H
 #define CLIENT_WORLD_H
 
+#include "node/client/kv/kv_frontend.h"
+
 #include <dgraft/fragment.h>
-#include <kv_frontend.h>
 
 #define MS     UINT64_C(1000000)
 #define SECOND (1000 * MS)

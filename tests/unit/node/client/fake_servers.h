@@ -3,9 +3,10 @@
 #ifndef FAKE_SERVERS_H
 #define FAKE_SERVERS_H
 
-#include <client_host.h>
+#include "node/client/host/client_host.h"
+#include "node/client/kv/kv_frontend.h"
+
 #include <dgraft/fragment.h>
-#include <kv_frontend.h>
 
 #define SERVERS_MAX 4
 #define MS          UINT64_C(1000000)

@@ -1,7 +1,7 @@
 /* dgraft_caller_call against a server on loopback that never answers: timeouts, sizes of the result, and kinds. */
 #include "fake_servers.h"
+#include "node/client/caller/caller_request.h"
 
-#include <caller_request.h>
 #include <criterion/criterion.h>
 #include <pthread.h>
 #include <stdatomic.h>

@@ -1,8 +1,8 @@
 /* A caller whose questions the leader postpones, on a virtual clock. */
 #include "client_world.h"
+#include "node/client/caller/caller_request.h"
+#include "node/client/client_state.h"
 
-#include <caller_request.h>
-#include <client_state.h>
 #include <criterion/criterion.h>
 #include <signal.h>
 #include <stdlib.h>

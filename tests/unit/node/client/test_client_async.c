@@ -1,7 +1,7 @@
 /* The asynchronous calls of caller.h, with their thread, on a virtual clock. The question "wait" is postponed. */
 #include "client_tasks.h"
+#include "node/client/caller/caller_request.h"
 
-#include <caller_request.h>
 #include <criterion/criterion.h>
 #include <stdlib.h>
 

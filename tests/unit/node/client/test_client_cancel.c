@@ -1,8 +1,8 @@
 /* A change of kv.h that a leader has turned away is NOT_DONE only after its CANCEL, on a virtual clock. The leader is a
  * model that applies each sequence once. */
 #include "client_world.h"
+#include "node/client/client_state.h"
 
-#include <client_state.h>
 #include <criterion/criterion.h>
 #include <string.h>
 

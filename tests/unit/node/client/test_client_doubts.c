@@ -1,8 +1,8 @@
 /* A change of kv.h that has failed never takes effect after a later one, on a virtual clock. The leader is a model that
  * keeps sessions. */
 #include "client_world.h"
+#include "node/client/client_state.h"
 
-#include <client_state.h>
 #include <criterion/criterion.h>
 #include <dgraft/session_entry.h>
 

@@ -1,8 +1,8 @@
 /* A client that stays open while members, names, keys and clusters change, on a virtual clock. */
 #include "client_world.h"
+#include "node/client/client_report.h"
+#include "node/client/client_state.h"
 
-#include <client_report.h>
-#include <client_state.h>
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <string.h>

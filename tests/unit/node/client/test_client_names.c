@@ -1,6 +1,6 @@
 /* The client and host names: silent name servers, late answers, and names with several addresses. */
 #include "fake_servers.h"
-#include "harness.h"
+#include "tests/support/harness.h"
 
 #include <criterion/criterion.h>
 #include <dlfcn.h>

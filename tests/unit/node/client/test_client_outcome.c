@@ -1,5 +1,5 @@
 /* One test for each row of the table that decides between NOT_DONE and UNKNOWN. */
-#include "client_outcome.h"
+#include "node/client/base/client_outcome.h"
 
 #include <criterion/criterion.h>
 

@@ -1,7 +1,7 @@
 /* How often a client hangs up on a balancer while the cluster has no leader. */
 #include "client_world.h"
+#include "node/client/client_state.h"
 
-#include <client_state.h>
 #include <criterion/criterion.h>
 
 static struct dgraft_transport_ops counting_ops;

@@ -1,8 +1,8 @@
 /* When a client leaves a server to search for the leader, and when it stays, on a virtual clock. */
 #include "client_world.h"
+#include "node/client/caller/caller_request.h"
+#include "node/client/client_state.h"
 
-#include <caller_request.h>
-#include <client_state.h>
 #include <criterion/criterion.h>
 
 #define ALL "10.0.0.1:7001,10.0.0.2:7001,10.0.0.3:7001"

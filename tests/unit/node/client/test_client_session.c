@@ -1,9 +1,9 @@
 /* When a caller replaces its session, and when it submits a command again, on a virtual clock. The leader is a model
  * that keeps sessions, and applies each sequence once in a session. The act "callers" of the simulator has a real one. */
 #include "client_world.h"
+#include "node/client/caller/caller_request.h"
+#include "node/client/client_state.h"
 
-#include <caller_request.h>
-#include <client_state.h>
 #include <criterion/criterion.h>
 #include <limits.h>
 

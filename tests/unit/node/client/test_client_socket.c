@@ -1,7 +1,7 @@
 /* Large answers on a slow link, and calls that time out among them, on a virtual clock. */
 #include "client_world.h"
+#include "node/client/caller/caller_request.h"
 
-#include <caller_request.h>
 #include <criterion/criterion.h>
 
 #define ALL        "10.0.0.1:7001,10.0.0.2:7001,10.0.0.3:7001"

@@ -1,7 +1,7 @@
 /* A caller whose calls keep arriving, on a virtual clock: its one OPEN, and its queue. */
 #include "client_tasks.h"
+#include "node/client/caller/caller_request.h"
 
-#include <caller_request.h>
 #include <criterion/criterion.h>
 
 enum { TIMEOUT_MS = 2000, TRIP_MS = 100, IN_FLIGHT = 32, CAPACITY = IN_FLIGHT * 1000 / TRIP_MS };

@@ -1,5 +1,6 @@
 /* The timers against a search of all of them. */
-#include <client_timers.h>
+#include "node/client/base/client_timers.h"
+
 #include <criterion/criterion.h>
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 /* A caller with thousands of calls in flight, on a virtual clock: its window, its extra sessions, and its search. */
 #include "client_tasks.h"
+#include "node/client/caller/caller_request.h"
 
-#include <caller_request.h>
 #include <criterion/criterion.h>
 #include <dgraft/session_entry.h>
 

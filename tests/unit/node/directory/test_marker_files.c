@@ -1,8 +1,8 @@
 /* A directory says which program it belongs to. */
-#include "file_read.h"
-#include "harness.h"
-#include "marker_files.h"
-#include "temp_directory.h"
+#include "node/directory/marker_files.h"
+#include "node/state/file_read.h"
+#include "tests/support/harness.h"
+#include "tests/support/temp_directory.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/node.h>

@@ -1,6 +1,6 @@
 /* How the file with changed addresses is replaced. test_peers_members.c tests what it means. */
-#include "file_names.h"
-#include "temp_directory.h"
+#include "storage/names/file_names.h"
+#include "tests/support/temp_directory.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/node.h>

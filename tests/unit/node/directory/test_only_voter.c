@@ -1,7 +1,7 @@
 /* The directory of a cluster's only voter: a start that finds its log damaged refuses it and changes nothing, whatever
  * the file system does meanwhile. */
-#include "harness.h"
-#include "temp_directory.h"
+#include "tests/support/harness.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/fs.h>
 #include <dgraft/node.h>

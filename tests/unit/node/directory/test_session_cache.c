@@ -1,6 +1,6 @@
 /* Reads the files for a quick start that version 0.3.0 wrote after 21 commands. They are in stored/. */
-#include "marker_files.h"
-#include "session_cache.h"
+#include "node/directory/marker_files.h"
+#include "node/directory/session_cache.h"
 
 #include <criterion/criterion.h>
 

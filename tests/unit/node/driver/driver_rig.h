@@ -3,8 +3,8 @@
 #ifndef DRIVER_RIG_H
 #define DRIVER_RIG_H
 
-#include "driver_top.h"
-#include "memory_fs.h"
+#include "node/driver/driver_top.h"
+#include "tests/unit/storage/memory_fs.h"
 
 #define RIG_NODES    3u
 #define RIG_MS       UINT64_C(1000000)

@@ -1,6 +1,6 @@
 #include "lone_driver.h"
 
-#include "temp_directory.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/node.h>
 

@@ -3,7 +3,7 @@
 #ifndef LONE_DRIVER_H
 #define LONE_DRIVER_H
 
-#include "driver_top.h"
+#include "node/driver/driver_top.h"
 
 #define MS UINT64_C(1000000)
 

@@ -1,6 +1,6 @@
 /* A core that breaks one of its own rules ends the process, and the node's log says which rule it was. */
+#include "core/state.h"
 #include "lone_driver.h"
-#include "state.h"
 
 #include <criterion/criterion.h>
 #include <signal.h>

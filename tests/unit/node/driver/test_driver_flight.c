@@ -1,7 +1,6 @@
 /* Whatever happens to the flight record's disk, the node does its work: it elects itself, commits and applies. */
 #include "lone_driver.h"
-
-#include <memory_fs.h>
+#include "tests/unit/storage/memory_fs.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

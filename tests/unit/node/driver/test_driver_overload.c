@@ -1,6 +1,6 @@
 /* When a node drops clients' requests, so that the members still hear each other. */
 #include "driver_rig.h"
-#include "request_kinds.h"
+#include "node/protocol/request_kinds.h"
 
 #include <dgraft/sealing.h>
 

@@ -1,6 +1,6 @@
 /* Which turns do their chores. The rig runs a turn every millisecond, and its election timeout is 150 ms. */
 #include "driver_rig.h"
-#include "peers_parts.h"
+#include "node/driver/peers/peers_parts.h"
 
 #include <criterion/criterion.h>
 

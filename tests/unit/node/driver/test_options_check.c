@@ -1,6 +1,6 @@
 /* Options that cannot work are refused when a node or a driver is opened, with a sentence that names the option. */
-#include "driver_top.h"
-#include "temp_directory.h"
+#include "node/driver/driver_top.h"
+#include "tests/support/temp_directory.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/node.h>

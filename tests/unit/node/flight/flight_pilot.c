@@ -1,6 +1,6 @@
 #include "flight_pilot.h"
 
-#include "flight_format.h"
+#include "node/flight/flight_format.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

@@ -2,8 +2,9 @@
 #ifndef FLIGHT_PILOT_H
 #define FLIGHT_PILOT_H
 
+#include "tests/unit/storage/memory_fs.h"
+
 #include <dgraft/flight.h>
-#include <memory_fs.h>
 
 #define PILOT_PATH "node/flight"
 

@@ -1,6 +1,6 @@
-#include "flight_codec.h"
-#include "flight_fields.h"
-#include "flight_format.h"
+#include "node/flight/flight_codec.h"
+#include "node/flight/flight_fields.h"
+#include "node/flight/flight_format.h"
 
 #include <dgraft/flight.h>
 #include <dgraft/message_fields.h>

@@ -2,7 +2,7 @@
  * of. */
 #include "flight_pilot.h"
 
-#include "flight_format.h"
+#include "node/flight/flight_format.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

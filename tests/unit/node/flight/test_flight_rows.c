@@ -2,8 +2,8 @@
  * record, and a replay would say "different", or worse, "equal". So all bytes of a struct that are not padding are set;
  * those of each row are cleared; what is left has no row.
  */
-#include "flight_codec.h"
-#include "flight_fields.h"
+#include "node/flight/flight_codec.h"
+#include "node/flight/flight_fields.h"
 
 #include <dgraft/message_fields.h>
 

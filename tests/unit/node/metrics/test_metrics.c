@@ -1,7 +1,7 @@
 /* The metrics, as a scraper reads them: of clusters of drivers, and of a status that the test fills in. */
-#include "driver_rig.h"
-#include "lone_driver.h"
-#include "metrics_text.h"
+#include "node/metrics/metrics_text.h"
+#include "tests/unit/node/driver/driver_rig.h"
+#include "tests/unit/node/driver/lone_driver.h"
 
 #include <dgraft/metrics.h>
 

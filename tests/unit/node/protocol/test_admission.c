@@ -1,5 +1,5 @@
 /* The window and the cutoff, with a timeout of 2.4 s. The simulator's steady loads run them in members and clients. */
-#include "admission.h"
+#include "node/protocol/admission.h"
 
 #include <criterion/criterion.h>
 

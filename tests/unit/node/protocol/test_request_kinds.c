@@ -1,5 +1,5 @@
 /* The table of requests agrees with the manual, and with the keys' rights. */
-#include "request_kinds.h"
+#include "node/protocol/request_kinds.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

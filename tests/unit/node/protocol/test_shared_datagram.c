@@ -1,6 +1,7 @@
 /* Which frames share a datagram. */
+#include "node/protocol/shared_datagram.h"
+
 #include <criterion/criterion.h>
-#include <shared_datagram.h>
 
 enum { FRAME_BYTES = 100, SENT_MAX = 8 };
 

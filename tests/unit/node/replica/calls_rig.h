@@ -2,8 +2,8 @@
 #ifndef CALLS_RIG_H
 #define CALLS_RIG_H
 
-#include "driver_rig.h"
-#include "replica_top.h"
+#include "node/replica/replica_top.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
 #define RESTORE_RIG_H
 
 #include "row_database.h"
-#include "temp_directory.h"
+#include "tests/support/temp_directory.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/stored_state.h>

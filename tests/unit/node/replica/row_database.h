@@ -2,7 +2,7 @@
 #ifndef ROW_DATABASE_H
 #define ROW_DATABASE_H
 
-#include "harness.h"
+#include "tests/support/harness.h"
 
 #include <dgraft/replica.h>
 #include <errno.h>

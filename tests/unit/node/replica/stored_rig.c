@@ -1,7 +1,7 @@
 /* Members of a program with a state on a disk (stored_rig.h). */
 #include "stored_rig.h"
-#include "backup_file.h"
-#include "replica_save.h"
+#include "node/replica/replica_save.h"
+#include "storage/backup/backup_file.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

@@ -3,8 +3,8 @@
 #ifndef STORED_RIG_H
 #define STORED_RIG_H
 
-#include "driver_rig.h"
-#include "replica_top.h"
+#include "node/replica/replica_top.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 struct stored_data {
     uint64_t count;

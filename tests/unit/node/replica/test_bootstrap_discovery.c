@@ -1,5 +1,5 @@
 /* What member 1 of three concludes from the answers at its first start, in whatever order they arrive. */
-#include "bootstrap_discovery.h"
+#include "node/replica/bootstrap/bootstrap_discovery.h"
 
 #include <dgraft/record.h>
 #include <dgraft/sealing.h>

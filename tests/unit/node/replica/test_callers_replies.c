@@ -1,5 +1,6 @@
 /* The table of replies to callers tells apart a reply, an empty one, and one that is lost. */
-#include <callers_replies.h>
+#include "node/replica/callers/callers_replies.h"
+
 #include <criterion/criterion.h>
 #include <string.h>
 

@@ -1,8 +1,8 @@
 /* Callers' sessions, on drivers in memory: what a caller is told when it repeats a command. */
+#include "node/protocol/extra_sessions.h"
 #include "stored_rig.h"
 
 #include <criterion/criterion.h>
-#include <extra_sessions.h>
 #include <string.h>
 
 enum { SETTLE_MS = 20, BURST = 32, AGING_MS = 2 * CALLER_EVICT_AFTER_NS / RIG_MS };

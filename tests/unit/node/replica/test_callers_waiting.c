@@ -1,9 +1,9 @@
 /* Questions that `query` postpones, on drivers in memory: when they run again, and what their callers hear. */
-#include "driver_rig.h"
-#include "replica_top.h"
+#include "node/driver/private/driver_private.h"
+#include "node/replica/replica_top.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
-#include <driver_private.h>
 #include <stdio.h>
 #include <string.h>
 

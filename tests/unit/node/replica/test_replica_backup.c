@@ -1,5 +1,5 @@
 /* A backup takes the place of an older file as carefully as that of `raftctl backup` does. */
-#include "temp_directory.h"
+#include "tests/support/temp_directory.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/replica.h>

@@ -1,5 +1,5 @@
 /* What counts as progress for a call with `keeps_waiting`, on a simulated clock and status. */
-#include "replica_call.h"
+#include "node/replica/calls/replica_call.h"
 
 #include <criterion/criterion.h>
 

@@ -1,5 +1,5 @@
 /* dgraft_replica_check on a counter that is upgraded halfway, and whose functions fail for some of its values. */
-#include "temp_directory.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/replica.h>
 

@@ -1,6 +1,6 @@
 /* dgraft_replica_check with `open`, on a sum that is stored in a journal, with one mistake at a time. Each write to the
  * journal is a transaction. The journal is in a subfolder, as some stores have them. */
-#include "temp_directory.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/replica.h>
 

@@ -1,6 +1,6 @@
 /* Asynchronous reads whose `look` is slow, on a cluster of one in memory. */
-#include "driver_rig.h"
-#include "replica_top.h"
+#include "node/replica/replica_top.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

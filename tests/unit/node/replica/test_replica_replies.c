@@ -1,5 +1,5 @@
 /* The bounds of the replies that are kept for retries, and the bookmark's bytes. */
-#include "replica_call.h"
+#include "node/replica/calls/replica_call.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* dgraft_replica_restore with a state on a disk: what it checks first, what a second try finds, and `from_state`. */
-#include "replica_state.h"
+#include "node/replica/base/replica_state.h"
 #include "restore_rig.h"
 
 #include <fcntl.h>

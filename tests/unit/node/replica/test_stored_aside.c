@@ -1,5 +1,5 @@
 /* A member that must save a wrong state keeps the snapshot that may be the last right one. */
-#include "backup_file.h"
+#include "storage/backup/backup_file.h"
 #include "stored_rig.h"
 
 #include <dgraft/inspect.h>

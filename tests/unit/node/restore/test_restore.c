@@ -1,5 +1,5 @@
 /* A new cluster's directory that begins with a state machine's state. */
-#include "temp_directory.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/node.h>
 #include <dgraft/restore.h>

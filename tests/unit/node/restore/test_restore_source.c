@@ -1,9 +1,9 @@
 /* What a restore knows of the files that its state was loaded from: whether they are complete or suspect, and their
  * fingerprint. */
-#include "backup_file.h"
-#include "harness.h"
-#include "marker_files.h"
-#include "temp_directory.h"
+#include "node/directory/marker_files.h"
+#include "storage/backup/backup_file.h"
+#include "tests/support/harness.h"
+#include "tests/support/temp_directory.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/node.h>

@@ -1,13 +1,13 @@
 /* Random histories and random points in them. Each load gives the model's state, a refusal, or a warning that is true;
  * and it is not refused if the files must reach the point. */
-#include "temp_directory.h"
+#include "node/state/snapshot_state.h"
+#include "storage/backup/backup_file.h"
+#include "storage/names/file_names.h"
+#include "tests/support/temp_directory.h"
 
-#include <backup_file.h>
 #include <dgraft/history.h>
 #include <dgraft/node.h>
 #include <dgraft/restore.h>
-#include <file_names.h>
-#include <snapshot_state.h>
 
 #include <criterion/criterion.h>
 #include <stdio.h>

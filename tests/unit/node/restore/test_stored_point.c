@@ -1,10 +1,10 @@
 /* Loading the state at an earlier entry or time, from a log whose entries are known. */
-#include "temp_directory.h"
+#include "node/state/snapshot_state.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/node.h>
 #include <dgraft/restore.h>
 #include <dgraft/session_entry.h>
-#include <snapshot_state.h>
 
 #include <criterion/criterion.h>
 #include <stdio.h>

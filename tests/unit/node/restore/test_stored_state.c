@@ -1,6 +1,6 @@
 /* Reading the state of a running node, which makes a newer snapshot and removes the old log meanwhile. */
-#include "harness.h"
-#include "temp_directory.h"
+#include "tests/support/harness.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/node.h>
 #include <dgraft/stored_state.h>

@@ -1,5 +1,5 @@
 /* Which sockets of a node a child made by fork can still get. */
-#include "forks.h"
+#include "node/runtime/forks.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

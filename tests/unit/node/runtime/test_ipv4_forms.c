@@ -1,6 +1,6 @@
 /* An IPv4 address that is typed has four decimal numbers. A directory that holds another form still opens. */
-#include "harness.h"
-#include "temp_directory.h"
+#include "tests/support/harness.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/node.h>
 #include <dgraft/record.h>

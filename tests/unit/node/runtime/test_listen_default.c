@@ -1,8 +1,8 @@
 /* The address at which a node listens if nobody chose one. */
-#include "harness.h"
-#include "listen_default.h"
+#include "node/runtime/listen_default.h"
+#include "tests/support/harness.h"
 
-#include "fake_names.h"
+#include "tests/unit/wire/fake_names.h"
 
 #include <arpa/inet.h>
 #include <criterion/criterion.h>

@@ -1,6 +1,6 @@
 /* Three nodes with threads, sockets and real files, in one process. */
-#include "harness.h"
-#include "temp_directory.h"
+#include "tests/support/harness.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/node.h>
 

@@ -1,6 +1,6 @@
 /* What a program may do while its callbacks run: ask for the status at any time, change keys, fork. */
-#include "harness.h"
-#include "temp_directory.h"
+#include "tests/support/harness.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/node.h>
 #include <dgraft/sealing.h>

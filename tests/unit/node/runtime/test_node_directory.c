@@ -1,6 +1,6 @@
 /* A running node keeps to its directory: whatever becomes of the name, and whatever the program prints. */
-#include "harness.h"
-#include "temp_directory.h"
+#include "tests/support/harness.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/node.h>
 

@@ -1,7 +1,7 @@
 /* The entries that were being applied when a process ended are known at the next start. An end is simulated: `apply`
  * copies the mark's file, and the next start finds the copy. */
-#include "node_machine.h"
-#include "temp_directory.h"
+#include "node/runtime/node_machine.h"
+#include "tests/support/temp_directory.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

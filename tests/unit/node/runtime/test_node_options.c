@@ -1,6 +1,6 @@
 /* Options that node.h hands on to the driver and the store take effect. */
-#include "harness.h"
-#include "temp_directory.h"
+#include "tests/support/harness.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/node.h>
 

@@ -1,7 +1,7 @@
 /* A status never says less than an answer that the program has had, even if it asks while a callback holds up the node.
  */
-#include "harness.h"
-#include "temp_directory.h"
+#include "tests/support/harness.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/node.h>
 

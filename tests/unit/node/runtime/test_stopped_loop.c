@@ -1,7 +1,7 @@
 /* An only member hears from nobody, so only its loop can show that it works. */
-#include "harness.h"
-#include "node_loop.h"
-#include "temp_directory.h"
+#include "node/runtime/node_loop.h"
+#include "tests/support/harness.h"
+#include "tests/support/temp_directory.h"
 
 #include <criterion/criterion.h>
 #include <semaphore.h>

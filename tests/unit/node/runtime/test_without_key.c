@@ -1,5 +1,5 @@
 /* Without a key, the libraries refuse addresses beyond loopback. tests/system/network/keys.sh watches the packets. */
-#include "temp_directory.h"
+#include "tests/support/temp_directory.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/caller.h>

@@ -1,4 +1,4 @@
-#include "file_read.h"
+#include "node/state/file_read.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

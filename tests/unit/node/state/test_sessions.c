@@ -1,5 +1,5 @@
 /* The table of sessions: what is applied once, when a session ends, and the bytes of a snapshot. */
-#include "sessions.h"
+#include "node/state/sessions.h"
 
 #include <dgraft/record.h>
 

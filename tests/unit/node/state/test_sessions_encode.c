@@ -1,5 +1,5 @@
 /* The table of sessions as bytes: one table spelled out byte by byte, and what is refused. */
-#include "sessions.h"
+#include "node/state/sessions.h"
 
 #include <dgraft/record.h>
 

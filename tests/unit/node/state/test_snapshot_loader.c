@@ -1,5 +1,5 @@
 /* A snapshot's bytes, read some at a time: whatever they say of themselves, nothing is believed that is not there. */
-#include "snapshot_loader.h"
+#include "node/state/snapshot_loader.h"
 
 #include <dgraft/record.h>
 

@@ -1,7 +1,8 @@
 /* What becomes of a call whose member loses its state while it applies the command. */
+#include "node/replica/calls/replica_call.h"
+
 #include <criterion/criterion.h>
 #include <dgraft/test_cluster.h>
-#include <replica_call.h>
 #include <stdlib.h>
 #include <string.h>
 

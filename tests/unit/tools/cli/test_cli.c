@@ -1,5 +1,6 @@
-#include <cli_escape.h>
-#include <cli_number.h>
+#include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_number.h"
+
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <string.h>

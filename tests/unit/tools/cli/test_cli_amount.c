@@ -1,4 +1,5 @@
-#include <cli_amount.h>
+#include "tools/common/cli/cli_amount.h"
+
 #include <criterion/criterion.h>
 
 static void expect(const char *text, enum cli_unit unit, uint64_t expected)

@@ -1,8 +1,7 @@
 /* A file keeps its old content until the new one is whole. */
-#include "temp_directory.h"
-
-#include <cli_file.h>
-#include <draft_file.h>
+#include "tests/support/temp_directory.h"
+#include "tools/common/cli/cli_file.h"
+#include "wire/posix/draft_file.h"
 
 #include <criterion/criterion.h>
 #include <endian.h>

@@ -1,5 +1,6 @@
 /* Text is converted a buffer at a time, so these tests move characters across the ends of buffers. */
-#include <cli_text.h>
+#include "tools/common/cli/cli_text.h"
+
 #include <criterion/criterion.h>
 #include <string.h>
 

@@ -1,4 +1,5 @@
-#include <cli_when.h>
+#include "tools/common/cli/time/cli_when.h"
+
 #include <criterion/criterion.h>
 #include <stdlib.h>
 

@@ -1,8 +1,9 @@
 /* The parts of the HTTP server that need no socket. tests/system/web has the rest. */
+#include "tools/common/http/http_address.h"
+#include "tools/common/http/http_state.h"
+#include "tools/common/metrics/metrics_merge.h"
+
 #include <criterion/criterion.h>
-#include <http_address.h>
-#include <http_state.h>
-#include <metrics_merge.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,8 +1,8 @@
-#include "kv_bytes.h"
+#include "tests/unit/tools/kv_bytes.h"
+#include "tools/common/kv/kv_command.h"
+#include "tools/common/kv/kv_store.h"
 
 #include <criterion/criterion.h>
-#include <kv_command.h>
-#include <kv_store.h>
 #include <stdio.h>
 #include <stdlib.h>
 

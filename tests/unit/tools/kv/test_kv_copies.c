@@ -1,10 +1,10 @@
 /* The service and requests that come twice, or from a client of an earlier cluster. */
-#include "fake_driver.h"
-#include "kv_bytes.h"
+#include "node/client/kv/kv_protocol.h"
+#include "tests/unit/node/admin/fake_driver.h"
+#include "tests/unit/tools/kv_bytes.h"
+#include "tools/common/kv/kv_service.h"
 
 #include <criterion/criterion.h>
-#include <kv_protocol.h>
-#include <kv_service.h>
 #include <stdlib.h>
 
 static struct dgraft_driver *driver;

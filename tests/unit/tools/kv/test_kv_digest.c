@@ -1,5 +1,5 @@
 /* The digest of the store depends on its keys and values, and on nothing else. */
-#include <kv_items.h>
+#include "tools/common/kv/kv_items.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

@@ -1,6 +1,7 @@
 /* The keys of the store, and a walk over them while they change. */
+#include "tools/common/kv/kv_items.h"
+
 #include <criterion/criterion.h>
-#include <kv_items.h>
 #include <string.h>
 
 #define KEYS 24

@@ -1,8 +1,8 @@
 /* Pages of keys: in order, each key once, of bounded size; and what a client makes of any bytes. */
-#include "kv_bytes.h"
+#include "tests/unit/tools/kv_bytes.h"
+#include "tools/common/kv/kv_list.h"
 
 #include <criterion/criterion.h>
-#include <kv_list.h>
 #include <stdio.h>
 #include <stdlib.h>
 

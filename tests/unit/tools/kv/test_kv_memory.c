@@ -1,7 +1,8 @@
 /* Pairs of many sizes stay intact while the heap moves them, and the store's memory follows what it counts. */
+#include "tools/common/kv/kv_items.h"
+#include "tools/common/kv/kv_tree.h"
+
 #include <criterion/criterion.h>
-#include <kv_items.h>
-#include <kv_tree.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

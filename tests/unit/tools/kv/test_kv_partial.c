@@ -1,11 +1,11 @@
 /* A store that lacks keys, because a snapshot takes their place, answers no reads. One that lags takes few PUTs. */
-#include "fake_driver.h"
-#include "kv_bytes.h"
+#include "node/client/kv/kv_protocol.h"
+#include "tests/unit/node/admin/fake_driver.h"
+#include "tests/unit/tools/kv_bytes.h"
+#include "tools/common/kv/kv_service.h"
+#include "tools/common/kv/kv_snapshot.h"
 
 #include <criterion/criterion.h>
-#include <kv_protocol.h>
-#include <kv_service.h>
-#include <kv_snapshot.h>
 #include <stdlib.h>
 
 static void keep(struct dgraft_buffer *buffer)

@@ -1,7 +1,8 @@
 /* The thread that applies commands does not wait until a store that a snapshot has replaced is freed. */
+#include "tools/common/kv/kv_snapshot.h"
+
 #include <criterion/criterion.h>
 #include <dgraft/record.h>
-#include <kv_snapshot.h>
 
 enum { KEYS = 200000 };
 

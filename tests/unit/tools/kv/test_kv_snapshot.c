@@ -1,11 +1,11 @@
 /* The key-value store written down while it changes, and read back from whatever bytes, in pieces of whatever size. */
-#include "kv_bytes.h"
+#include "node/client/kv/kv_protocol.h"
+#include "tests/unit/tools/kv_bytes.h"
+#include "tools/common/kv/kv_command.h"
+#include "tools/common/kv/kv_snapshot.h"
+#include "tools/common/kv/kv_store.h"
 
 #include <criterion/criterion.h>
-#include <kv_command.h>
-#include <kv_protocol.h>
-#include <kv_snapshot.h>
-#include <kv_store.h>
 #include <stdio.h>
 #include <stdlib.h>
 

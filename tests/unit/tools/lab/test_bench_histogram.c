@@ -1,4 +1,5 @@
-#include <bench_histogram.h>
+#include "tools/lab/bench/processes/bench_histogram.h"
+
 #include <criterion/criterion.h>
 #include <math.h>
 #include <stdint.h>

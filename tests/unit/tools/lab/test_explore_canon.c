@@ -1,10 +1,11 @@
 /* The canonical form must lose nothing that a core could ever act upon. Every core of a small search runs beside a twin
  * in which all that the form forgets is something else: they must act alike, and be alike afterwards.
  */
+#include "core/state.h"
+#include "tools/lab/explore/explore.h"
+#include "tools/lab/explore/explore_canon.h"
+
 #include <criterion/criterion.h>
-#include <explore.h>
-#include <explore_canon.h>
-#include <state.h>
 #include <string.h>
 
 #define SHIFT_NS     UINT64_C(777777)

@@ -1,7 +1,8 @@
 /* Members that change in the explorer's model: what an operator may ask for, and what becomes of it in a search. */
+#include "tools/lab/explore/explore.h"
+#include "tools/lab/explore/explore_members.h"
+
 #include <criterion/criterion.h>
-#include <explore.h>
-#include <explore_members.h>
 #include <string.h>
 
 static struct explore explore;

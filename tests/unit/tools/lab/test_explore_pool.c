@@ -1,6 +1,7 @@
+#include "tools/lab/explore/explore_pool.h"
+#include "tools/lab/explore/explore_visited.h"
+
 #include <criterion/criterion.h>
-#include <explore_pool.h>
-#include <explore_visited.h>
 #include <string.h>
 
 #define STRINGS 100000u

@@ -1,6 +1,7 @@
 /* The search itself: known counts, what two ways of counting agree on, and what a finding looks like. */
+#include "tools/lab/explore/explore.h"
+
 #include <criterion/criterion.h>
-#include <explore.h>
 #include <string.h>
 
 static struct explore explore;

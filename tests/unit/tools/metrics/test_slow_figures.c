@@ -1,6 +1,6 @@
 /* The figures that `raftctl status --slow` takes from two readings of the metrics. */
-#include <metrics_merge.h>
-#include <slow.h>
+#include "tools/common/metrics/metrics_merge.h"
+#include "tools/common/metrics/slow.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

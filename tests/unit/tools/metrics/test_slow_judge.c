@@ -1,5 +1,5 @@
 /* Which stage `raftctl status --slow` names, and what it advises. Node 1 leads. */
-#include <slow.h>
+#include "tools/common/metrics/slow.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

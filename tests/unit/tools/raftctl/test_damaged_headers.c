@@ -1,9 +1,9 @@
 /* A damaged segment header is reported, and hides no entry from `raftctl inspect` and `log`. */
-#include "log_rig.h"
+#include "tests/unit/tools/log_rig.h"
+#include "tools/raftctl/log/log_raw.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/history.h>
-#include <log_raw.h>
 
 TestSuite(damaged_headers, .init = setup, .fini = teardown);
 

@@ -1,11 +1,11 @@
 /* What `raftctl format --from DIR --accept-loss` applies of a log with damage in the middle. */
-#include "directory_rig.h"
+#include "node/state/sessions.h"
+#include "tests/unit/storage/memory_fs.h"
+#include "tests/unit/tools/directory_rig.h"
+#include "tools/raftctl/format/format_salvage.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/record.h>
-#include <format_salvage.h>
-#include <memory_fs.h>
-#include <sessions.h>
 #include <string.h>
 
 struct applied {

@@ -1,11 +1,12 @@
 /* Which keys `raftctl format --from FILE --accept-loss` takes from a damaged snapshot: all that a checksum covers, and
  * no others. */
+#include "tests/unit/storage/memory_fs.h"
+#include "tools/common/kv/kv_snapshot.h"
+#include "tools/raftctl/format/format_snapshot.h"
+
 #include <criterion/criterion.h>
 #include <dgraft/record.h>
 #include <dgraft/storage.h>
-#include <format_snapshot.h>
-#include <kv_snapshot.h>
-#include <memory_fs.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

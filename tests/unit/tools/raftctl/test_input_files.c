@@ -1,7 +1,7 @@
 /* Archives that were cut short or hold odd names, and the names of numbers in frames. */
-#include <field_names.h>
-#include <input_files.h>
-#include <input_store.h>
+#include "tools/raftctl/common/field_names.h"
+#include "tools/raftctl/input/input_files.h"
+#include "tools/raftctl/input/input_store.h"
 
 #include <archive.h>
 #include <archive_entry.h>

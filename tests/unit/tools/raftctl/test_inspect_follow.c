@@ -1,10 +1,10 @@
 /* Following a directory beside its writer: each batch is shown once, in order, as soon as it is there. */
-#include "directory_rig.h"
+#include "tests/unit/storage/memory_fs.h"
+#include "tests/unit/tools/directory_rig.h"
+#include "tools/raftctl/inspect/inspect_follow.h"
 
 #include <criterion/criterion.h>
-#include <inspect_follow.h>
 #include <jansson.h>
-#include <memory_fs.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,9 +1,9 @@
-#include "kv_bytes.h"
+#include "tests/unit/tools/kv_bytes.h"
+#include "tools/raftctl/inspect/inspect_hint.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/membership.h>
 #include <dgraft/session_entry.h>
-#include <inspect_hint.h>
 #include <stdlib.h>
 
 static char text[96];

@@ -1,5 +1,5 @@
 /* `raftctl inspect` reads a healthy directory at most twice. */
-#include "log_rig.h"
+#include "tests/unit/tools/log_rig.h"
 
 #include <criterion/criterion.h>
 

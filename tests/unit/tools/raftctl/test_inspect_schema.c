@@ -1,14 +1,14 @@
 /* What `raftctl inspect --json` and `raftctl verify --json` print is what docs/reference.md says, field by field. */
-#include "directory_rig.h"
+#include "tests/unit/storage/memory_fs.h"
+#include "tests/unit/tools/directory_rig.h"
+#include "tools/raftctl/inspect/inspect_view.h"
+#include "tools/raftctl/verify/verify_view.h"
 
 #include <criterion/criterion.h>
-#include <inspect_view.h>
 #include <jansson.h>
-#include <memory_fs.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <verify_view.h>
 
 enum { TYPES_MAX = 16, CELL_BYTES = 1024, LINE_BYTES = 4096 };
 

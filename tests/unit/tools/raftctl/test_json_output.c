@@ -1,5 +1,6 @@
+#include "tools/raftctl/common/json_output.h"
+
 #include <criterion/criterion.h>
-#include <json_output.h>
 
 static void expect_json(json_t *object, const char *expected)
 {

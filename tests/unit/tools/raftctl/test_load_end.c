@@ -1,6 +1,6 @@
 /* `raftctl load` when the files below its paths can be found no further. No request is ever made. */
-#include <commands.h>
-#include <load_walk.h>
+#include "tools/raftctl/common/commands.h"
+#include "tools/raftctl/store/load_walk.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

@@ -1,7 +1,7 @@
 /* What `raftctl load --json` accepts, and how it names what it refuses. */
-#include <kv_protocol.h>
-#include <list_print.h>
-#include <load_json.h>
+#include "node/client/kv/kv_protocol.h"
+#include "tools/raftctl/store/list_print.h"
+#include "tools/raftctl/store/load_json.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

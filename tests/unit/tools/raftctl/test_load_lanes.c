@@ -1,8 +1,8 @@
 /* Which puts `raftctl load` has under way together, on a virtual clock. */
-#include "client_world.h"
+#include "tests/unit/node/client/client_world.h"
+#include "tools/raftctl/store/load_lanes.h"
 
 #include <criterion/criterion.h>
-#include <load_lanes.h>
 #include <stdlib.h>
 
 static struct lanes lanes;

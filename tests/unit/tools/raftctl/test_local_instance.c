@@ -1,5 +1,5 @@
-#include "local_instance.h"
-#include "temp_directory.h"
+#include "tests/support/temp_directory.h"
+#include "tools/raftctl/common/local_instance.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/node.h>

@@ -1,5 +1,5 @@
 /* The protocol of `raftctl lock`, on one key in memory and in virtual time. */
-#include <lock_lease.h>
+#include "tools/raftctl/lock/lock_lease.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

@@ -1,8 +1,8 @@
 /* What `raftctl log` says about writes with a condition. raftd's store is the oracle. */
-#include "log_rig.h"
+#include "storage/names/file_names.h"
+#include "tests/unit/tools/log_rig.h"
 
 #include <criterion/criterion.h>
-#include <file_names.h>
 
 TestSuite(conditions, .init = setup, .fini = teardown);
 

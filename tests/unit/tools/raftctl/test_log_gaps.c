@@ -1,5 +1,5 @@
 /* What `raftctl log` and `raftctl inspect` say about repaired entries, and about missing kept segments. */
-#include "log_rig.h"
+#include "tests/unit/tools/log_rig.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/history.h>

@@ -1,5 +1,5 @@
 /* What `raftctl log` and `raftctl inspect` say about logs that the tests write entry by entry. */
-#include "log_rig.h"
+#include "tests/unit/tools/log_rig.h"
 
 #include <criterion/criterion.h>
 

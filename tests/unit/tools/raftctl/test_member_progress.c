@@ -1,6 +1,6 @@
 /* How long `raftctl member add` waits. Each story gives the statuses at each second of a simulated clock. */
-#include <member_progress.h>
-#include <time_units.h>
+#include "tools/raftctl/member/member_progress.h"
+#include "wire/posix/time_units.h"
 
 #include <criterion/criterion.h>
 

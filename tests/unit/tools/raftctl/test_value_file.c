@@ -1,8 +1,8 @@
 /* Files as values: whole, up to the bound, and compared to the byte. */
-#include <value_file.h>
+#include "node/client/kv/kv_frontend.h"
+#include "tools/raftctl/store/value_file.h"
 
 #include <criterion/criterion.h>
-#include <kv_frontend.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,12 +1,12 @@
 /* raftctl verify over directories of three nodes, in memory: what it finds, beside what was done to them. */
-#include "directory_rig.h"
+#include "tests/unit/storage/memory_fs.h"
+#include "tests/unit/tools/directory_rig.h"
+#include "tools/raftctl/verify/verify_replicas.h"
 
 #include <criterion/criterion.h>
-#include <memory_fs.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <verify_replicas.h>
 
 enum { SEEN_MAX = 64 };
 static const char *const paths[] = {"n1", "n2", "n3"};

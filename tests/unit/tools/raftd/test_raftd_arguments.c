@@ -1,5 +1,5 @@
 /* What raftd reads from a configuration file, as editors save it. raftctl_misuse.sh has the mistakes. */
-#include "raftd_arguments.h"
+#include "tools/raftd/raftd_arguments.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* The limits on raftd's memory, read from a /proc and a /sys that the test makes. */
-#include "raftd_memory.h"
-#include "temp_directory.h"
+#include "tests/support/temp_directory.h"
+#include "tools/raftd/raftd_memory.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* Which entries of a stopped member's log count as applied. */
-#include "sql_filter.h"
+#include "tools/sqlite/state/sql_filter.h"
 
 #include <criterion/criterion.h>
 

@@ -1,6 +1,6 @@
 /* The sizes by which SQLite's state machine has its log bounded. */
-#include "sql_machine_parts.h"
-#include "temp_directory.h"
+#include "tests/support/temp_directory.h"
+#include "tools/sqlite/state/sql_machine_parts.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

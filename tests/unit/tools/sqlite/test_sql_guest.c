@@ -1,8 +1,8 @@
 /* A guest's reading ahead, against a member that keeps its file in memory. */
-#include "sql_guest.h"
-#include "sql_process.h"
-#include "sql_socket.h"
-#include "temp_directory.h"
+#include "tests/support/temp_directory.h"
+#include "tools/sqlite/member/sql_guest.h"
+#include "tools/sqlite/member/sql_process.h"
+#include "tools/sqlite/member/sql_socket.h"
 
 #include <criterion/criterion.h>
 #include <poll.h>

@@ -1,5 +1,5 @@
 /* The checksums of a database file. */
-#include "sql_image.h"
+#include "tools/sqlite/state/sql_image.h"
 
 #include <criterion/criterion.h>
 #include <fcntl.h>

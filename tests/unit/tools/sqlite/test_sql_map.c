@@ -1,5 +1,5 @@
 /* The sparse array, beside a sorted list of keys and their values. */
-#include "sql_map.h"
+#include "tools/sqlite/state/sql_map.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

@@ -1,6 +1,6 @@
 /* One test for each row of the table in sql_outcome.c, in its order. */
-#include "sql_outcome.h"
-#include "sql_report.h"
+#include "tools/sqlite/member/sql_outcome.h"
+#include "tools/sqlite/member/sql_report.h"
 
 #include <criterion/criterion.h>
 

@@ -1,8 +1,8 @@
 /* The parts of a large commit, on simulated links. */
-#include "min_max.h"
-#include "sql_command.h"
-#include "sql_pace.h"
-#include "time_units.h"
+#include "tools/sqlite/member/sql_pace.h"
+#include "tools/sqlite/state/sql_command.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
 #include <criterion/criterion.h>
 

@@ -1,5 +1,5 @@
 /* A holder keeps the write token for as long as it answers each TAKE within two seconds of log time. */
-#include "sql_rules.h"
+#include "tools/sqlite/state/sql_rules.h"
 
 #include <criterion/criterion.h>
 

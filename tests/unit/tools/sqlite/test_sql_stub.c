@@ -1,5 +1,5 @@
-#include "sql_stub.h"
-#include "temp_directory.h"
+#include "tests/support/temp_directory.h"
+#include "tools/sqlite/member/sql_stub.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/record.h>

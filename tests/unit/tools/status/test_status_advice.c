@@ -1,6 +1,6 @@
 /* What `raftctl status` says about nodes that have lost their files, and about members that run out of memory. */
-#include <status_verdict.h>
-#include <status_writes.h>
+#include "tools/common/status/status_verdict.h"
+#include "tools/common/status/status_writes.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* The verdict of `raftctl status` on a node that has received nothing yet. */
-#include <status_verdict.h>
+#include "tools/common/status/status_verdict.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

@@ -1,8 +1,8 @@
 /* The verdict of `raftctl status` on nodes that are not who, or not where, the list of members says. */
-#include "status_rig.h"
+#include "tests/unit/tools/status_rig.h"
+#include "tools/common/status/status_writes.h"
 
 #include <criterion/criterion.h>
-#include <status_writes.h>
 #include <string.h>
 
 /* Nodes that say which disk and which process they are. `more` are further fields, each with a comma after it. */

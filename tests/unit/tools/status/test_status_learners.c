@@ -1,5 +1,5 @@
 /* Learners in the table of `raftctl status`, and with --voters. */
-#include "status_rig.h"
+#include "tests/unit/tools/status_rig.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* Whom `raftctl status` blames for lost and repeated messages. */
-#include "status_rig.h"
+#include "tests/unit/tools/status_rig.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

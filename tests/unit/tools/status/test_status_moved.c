@@ -1,5 +1,5 @@
 /* The verdict of `raftctl status` on members that run at other addresses than the listed ones. */
-#include <status_verdict.h>
+#include "tools/common/status/status_verdict.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "status_rig.h"
+#include "tests/unit/tools/status_rig.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

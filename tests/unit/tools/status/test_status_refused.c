@@ -1,5 +1,5 @@
 /* The verdict of `raftctl status` on a cluster of replica.h in which a member gives no status. */
-#include <status_verdict.h>
+#include "tools/common/status/status_verdict.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

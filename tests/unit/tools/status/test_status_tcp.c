@@ -1,5 +1,5 @@
 /* The verdict of `raftctl status` for a client that comes by TCP, and may know the members only by tunnels. */
-#include "status_rig.h"
+#include "tests/unit/tools/status_rig.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

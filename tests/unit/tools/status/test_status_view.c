@@ -1,5 +1,5 @@
 /* The verdict of `raftctl status`, from what servers may say. */
-#include "status_rig.h"
+#include "tests/unit/tools/status_rig.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* Bursts: how they are cut and reassembled, and that a broken one harms no other message. */
-#include "burst.h"
-#include "time_units.h"
+#include "wire/fragments/flow/burst.h"
+#include "wire/posix/time_units.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* Fragments, rule by rule: hostile pieces and acknowledgements, bounds, repetitions, slices. */
-#include "lossy_net.h"
+#include "tests/unit/wire/lossy_net.h"
 
 #include <dgraft/record.h>
 

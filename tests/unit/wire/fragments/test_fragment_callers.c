@@ -1,5 +1,5 @@
 /* Fragments keep apart senders that have the same address, but keys with different rights. */
-#include "lossy_net.h"
+#include "tests/unit/wire/lossy_net.h"
 
 #include <dgraft/record.h>
 

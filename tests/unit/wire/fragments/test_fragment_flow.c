@@ -1,5 +1,5 @@
 /* The window and the wait of fragments, as RFC 5681 and RFC 6298 have them. */
-#include "fragment_flow.h"
+#include "wire/fragments/fragment_flow.h"
 
 #include <criterion/criterion.h>
 

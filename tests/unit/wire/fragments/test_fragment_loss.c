@@ -1,5 +1,5 @@
 /* Messages over a network that loses, repeats and reorders: each arrives, once, whole, within window and memory. */
-#include "lossy_net.h"
+#include "tests/unit/wire/lossy_net.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

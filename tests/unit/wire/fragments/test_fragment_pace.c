@@ -1,5 +1,5 @@
 /* How long a lane that trickles rests between its datagrams. */
-#include "fragment_lane.h"
+#include "wire/fragments/fragment_lane.h"
 
 #include <criterion/criterion.h>
 

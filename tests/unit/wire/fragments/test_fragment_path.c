@@ -1,5 +1,5 @@
 /* The limit that a path's delivery rate and base round trip time put on the window. */
-#include "fragment_path.h"
+#include "wire/fragments/fragment_path.h"
 
 #include <criterion/criterion.h>
 

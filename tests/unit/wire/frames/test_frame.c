@@ -1,5 +1,5 @@
 /* Every message's bytes, both ways, against frames that are built without the encoder. */
-#include "raw_frame.h"
+#include "tests/unit/wire/raw_frame.h"
 
 #include <dgraft/frame.h>
 

@@ -1,5 +1,5 @@
 /* Frames that are well sealed and yet not what dgraft writes: each is refused, and the reason names what is wrong. */
-#include "raw_frame.h"
+#include "tests/unit/wire/raw_frame.h"
 
 #include <dgraft/frame.h>
 

@@ -22,7 +22,7 @@ static const struct row rows[] = {
 #define FIELD(part, bytes, name, member, least, most) {NULL, #name, 0, bytes, least, most},
 #define ZERO(bytes)                                   {NULL, NULL, 0, bytes, 0, 0},
 #define MESSAGE_END(name)
-#include "messages.def"
+#include "wire/frames/messages.def"
 };
 
 #define ROW_COUNT (sizeof rows / sizeof rows[0])

@@ -1,5 +1,5 @@
 /* A node's threads may still run while the process exits, after OpenSSL has freed its global state. */
-#include "aes.h"
+#include "wire/sealing/aes.h"
 
 #include <criterion/criterion.h>
 #include <sodium.h>

@@ -1,5 +1,5 @@
 /* One key takes another's place while both ends go on talking. */
-#include "udp_ends.h"
+#include "tests/unit/wire/udp_ends.h"
 
 #include <dgraft/fragment.h>
 #include <dgraft/sealing.h>

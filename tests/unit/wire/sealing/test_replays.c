@@ -1,5 +1,5 @@
 /* Beside the windows stands a list of all that came. */
-#include "replays.h"
+#include "wire/sealing/replays.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

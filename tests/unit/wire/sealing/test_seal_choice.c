@@ -1,7 +1,7 @@
 /* Which cipher nodes use between each other: the newer one only where all receivers open it. */
-#include "aes.h"
-#include "seal_peers.h"
-#include "udp_ends.h"
+#include "tests/unit/wire/udp_ends.h"
+#include "wire/sealing/aes.h"
+#include "wire/transport/seal_peers.h"
 
 #include <dgraft/sealing.h>
 

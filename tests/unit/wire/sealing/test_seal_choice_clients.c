@@ -1,6 +1,6 @@
 /* Which cipher a client and a server use: AES-256-GCM for large datagrams, where both sides open it. */
-#include "aes.h"
-#include "udp_ends.h"
+#include "tests/unit/wire/udp_ends.h"
+#include "wire/sealing/aes.h"
 
 #include <dgraft/sealing.h>
 

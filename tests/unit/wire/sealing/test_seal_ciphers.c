@@ -1,5 +1,5 @@
 /* Datagrams sealed with AES-256-GCM, and the keys of their senders. */
-#include "seal_ciphers.h"
+#include "wire/sealing/seal_ciphers.h"
 
 #include <dgraft/record.h>
 

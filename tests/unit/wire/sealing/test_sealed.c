@@ -1,5 +1,5 @@
 /* Sealed transports over the memory transport, and over udp where the kernel cuts segments. */
-#include "udp_ends.h"
+#include "tests/unit/wire/udp_ends.h"
 
 #include <dgraft/sealing.h>
 

@@ -1,5 +1,5 @@
 /* The callers' key on a sealed transport. */
-#include "udp_ends.h"
+#include "tests/unit/wire/udp_ends.h"
 
 #include <dgraft/sealing.h>
 

@@ -1,6 +1,6 @@
 /* Keys, and single datagrams sealed with them. */
-#include "harness.h"
-#include "temp_directory.h"
+#include "tests/support/harness.h"
+#include "tests/support/temp_directory.h"
 
 #include <dgraft/sealing.h>
 

@@ -1,8 +1,8 @@
 /* The bus transport over loopback tcp and ipc. */
-#include "bus_rig.h"
-#include "harness.h"
-#include "held_clock.h"
-#include "temp_directory.h"
+#include "tests/support/harness.h"
+#include "tests/support/temp_directory.h"
+#include "tests/unit/wire/bus_rig.h"
+#include "tests/unit/wire/held_clock.h"
 
 #include <dgraft/transport.h>
 

@@ -1,7 +1,7 @@
 /* The queue between nng's threads and the bus transport. */
-#include "bus_socket.h"
-#include "harness.h"
-#include "held_clock.h"
+#include "tests/support/harness.h"
+#include "tests/unit/wire/held_clock.h"
+#include "wire/transport/nng/bus_socket.h"
 
 #include <criterion/criterion.h>
 #include <poll.h>

@@ -1,5 +1,5 @@
 /* Which connections a message of the bus takes. */
-#include "bus_rig.h"
+#include "tests/unit/wire/bus_rig.h"
 
 #include <criterion/criterion.h>
 #include <netinet/in.h>

@@ -1,7 +1,7 @@
 /* Peers of the transports bus and survey that are given by name. */
-#include "fake_names.h"
-#include "harness.h"
-#include "held_clock.h"
+#include "tests/support/harness.h"
+#include "tests/unit/wire/fake_names.h"
+#include "tests/unit/wire/held_clock.h"
 
 #include <dgraft/transport.h>
 

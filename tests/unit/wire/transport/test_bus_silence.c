@@ -1,6 +1,6 @@
 /* The bus transport and a peer of which nothing is heard. The peer is a plain socket. */
-#include "bus_rig.h"
-#include "temp_directory.h"
+#include "tests/support/temp_directory.h"
+#include "tests/unit/wire/bus_rig.h"
 
 #include <dgraft/transport.h>
 

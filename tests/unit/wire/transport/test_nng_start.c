@@ -1,5 +1,5 @@
 /* Opening a bus where nng would crash: with too few threads, and after a fork. Each test has a process of its own. */
-#include "bus_rig.h"
+#include "tests/unit/wire/bus_rig.h"
 
 #include <criterion/criterion.h>
 #include <dirent.h>

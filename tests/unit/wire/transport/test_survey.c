@@ -1,6 +1,6 @@
 /* Which route a message of the survey transport takes. Only an answer by survey comes from a respondent's port. */
-#include "harness.h"
-#include "held_clock.h"
+#include "tests/support/harness.h"
+#include "tests/unit/wire/held_clock.h"
 
 #include <dgraft/transport.h>
 

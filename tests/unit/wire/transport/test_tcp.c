@@ -1,5 +1,5 @@
 /* Both ends of a link, without the relay. */
-#include "tcp_ends.h"
+#include "tests/unit/wire/tcp_ends.h"
 
 #include <poll.h>
 

@@ -1,7 +1,7 @@
 /* Member 1 relays to member 2. Node 3 is a peer, but no member. */
-#include "fragment_format.h"
-#include "tcp_ends.h"
-#include "tcp_relay.h"
+#include "tests/unit/wire/tcp_ends.h"
+#include "wire/fragments/fragment_format.h"
+#include "wire/transport/tcp/tcp_relay.h"
 
 #include <dgraft/frame.h>
 #include <dgraft/sealing.h>

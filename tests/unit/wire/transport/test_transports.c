@@ -1,9 +1,9 @@
 /* The contract of transport.h, as every transport must keep it. What a transport promises beyond it (order, no loss on
  * loopback, who else hears) is tested with that transport, and not relied on here: whoever waits for a message says it
  * again until it is heard. */
-#include "harness.h"
-#include "held_clock.h"
-#include "transport_kinds.h"
+#include "tests/support/harness.h"
+#include "tests/unit/wire/held_clock.h"
+#include "tests/unit/wire/transport_kinds.h"
 
 #include <criterion/criterion.h>
 #include <criterion/parameterized.h>

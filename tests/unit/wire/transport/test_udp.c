@@ -1,6 +1,6 @@
 /* The udp transport over loopback. */
-#include "harness.h"
-#include "udp_ends.h"
+#include "tests/support/harness.h"
+#include "tests/unit/wire/udp_ends.h"
 
 #include <errno.h>
 #include <netdb.h>

@@ -1,6 +1,6 @@
 /* What goes to several peers leaves once, to a multicast group, when they hear it: see wire/transport/udp/udp_group.c. */
-#include "harness.h"
-#include "udp_ends.h"
+#include "tests/support/harness.h"
+#include "tests/unit/wire/udp_ends.h"
 
 #include <dgraft/record.h>
 #include <dgraft/sealing.h>

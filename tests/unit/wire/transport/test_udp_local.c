@@ -1,6 +1,6 @@
 /* A transport at 0.0.0.0 answers from the address that it was asked at. Loopback has all of 127.0.0.0/8. */
-#include "udp_ends.h"
-#include "udp_parts.h"
+#include "tests/unit/wire/udp_ends.h"
+#include "wire/transport/udp/udp_parts.h"
 
 static struct dgraft_transport *server;
 static int client;

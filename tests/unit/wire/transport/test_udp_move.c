@@ -1,7 +1,7 @@
 /* A host gets another address while a transport listens at its name. */
-#include "fake_names.h"
-#include "harness.h"
-#include "udp_ends.h"
+#include "tests/support/harness.h"
+#include "tests/unit/wire/fake_names.h"
+#include "tests/unit/wire/udp_ends.h"
 
 #include <unistd.h>
 

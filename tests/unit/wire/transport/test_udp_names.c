@@ -1,6 +1,6 @@
 /* Peers of the udp transport whose names have several addresses, or others than before. */
-#include "fake_names.h"
-#include "udp_ends.h"
+#include "tests/unit/wire/fake_names.h"
+#include "tests/unit/wire/udp_ends.h"
 
 TestSuite(udp_names, .init = hold_rounds);
 

@@ -1,7 +1,7 @@
 /* How large datagrams to peers are when nobody configured a size: see wire/transport/udp/udp_path.c. What narrower links do
  * to it is tested in network namespaces, by tests/system/cluster/narrow_ways.c. */
-#include "udp_ends.h"
-#include "udp_parts.h"
+#include "tests/unit/wire/udp_ends.h"
+#include "wire/transport/udp/udp_parts.h"
 
 #include <dgraft/record.h>
 #include <dgraft/sealing.h>

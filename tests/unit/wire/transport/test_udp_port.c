@@ -1,6 +1,6 @@
 /* Probes of a peer's port, with the kernel's own reports over loopback. */
-#include "udp_ends.h"
-#include "udp_parts.h"
+#include "tests/unit/wire/udp_ends.h"
+#include "wire/transport/udp/udp_parts.h"
 
 #include <dgraft/sealing.h>
 

@@ -1,5 +1,5 @@
 /* What is sent by udp stays where it lies until flush, and is gathered from there. */
-#include "udp_ends.h"
+#include "tests/unit/wire/udp_ends.h"
 
 #include <sys/socket.h>
 #include <unistd.h>

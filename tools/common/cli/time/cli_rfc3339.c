@@ -1,6 +1,6 @@
 #include "cli_rfc3339.h"
 
-#include "time_units.h"
+#include "wire/posix/time_units.h"
 
 #include <stdbool.h>
 #include <stdio.h>

@@ -2,10 +2,10 @@
  * this file finds the period that they name. */
 #include "cli_when.h"
 
-#include "c_locale.h"
-#include "cli_amount.h"
 #include "cli_when_fields.h"
-#include "clock.h"
+#include "tools/common/cli/cli_amount.h"
+#include "wire/posix/c_locale.h"
+#include "wire/posix/clock.h"
 
 #include <string.h>
 #include <time.h>

@@ -2,8 +2,8 @@
  * once, so the orders that `date` uses in different countries need no list. */
 #include "cli_when_fields.h"
 
-#include "c_locale.h"
-#include "time_units.h"
+#include "wire/posix/c_locale.h"
+#include "wire/posix/time_units.h"
 
 #include <string.h>
 

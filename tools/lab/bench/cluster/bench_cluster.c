@@ -1,9 +1,9 @@
 /* Starts, loads and ends the processes of a measurement (bench_cluster.h). */
 #include "bench_cluster.h"
 
-#include "bench_child.h"
-#include "min_max.h"
-#include "time_units.h"
+#include "tools/lab/bench/processes/bench_child.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
 #include <arpa/inet.h>
 #include <dgraft/node.h>

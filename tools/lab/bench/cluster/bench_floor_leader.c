@@ -2,8 +2,8 @@
  * writes and syncs. */
 #include "bench_floor.h"
 
-#include "bench_meter.h"
-#include "min_max.h"
+#include "tools/lab/bench/processes/bench_meter.h"
+#include "wire/posix/min_max.h"
 
 #include <assert.h>
 #include <errno.h>

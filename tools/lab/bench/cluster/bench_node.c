@@ -3,11 +3,11 @@
  *
  * A command's latency lasts from its proposal until this node has applied its batch. The state machine reads the clock
  * once for each batch. The answers follow at once on the same thread, and propose again. */
-#include "bench_child.h"
 #include "bench_hold.h"
 #include "bench_machine.h"
-#include "bench_meter.h"
-#include "clock.h"
+#include "tools/lab/bench/processes/bench_child.h"
+#include "tools/lab/bench/processes/bench_meter.h"
+#include "wire/posix/clock.h"
 
 #include <dgraft/node.h>
 #include <errno.h>

@@ -2,7 +2,7 @@
 #include "bench_sustained.h"
 
 #include "bench_cluster.h"
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* The results of `raftctl bench --sustained`: a table, JSON, or a drawing. */
 #include "bench_sustained.h"
+#include "tools/common/cli/cli_file.h"
 
-#include <cli_file.h>
 #include <errno.h>
 #include <jansson.h>
 #include <stdio.h>

@@ -1,10 +1,10 @@
 /* Measures the core alone, with three cores in one thread (bench_core.h). */
 #include "bench_core.h"
 
-#include "bench.h"
-#include "clock.h"
-#include "min_max.h"
-#include "time_units.h"
+#include "tools/lab/bench/bench.h"
+#include "wire/posix/clock.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
 #include <assert.h>
 #include <dgraft/core.h>

@@ -1,10 +1,10 @@
 /* The common part of the processes of a measurement (bench_child.h). */
 #include "bench_child.h"
 
-#include "bench_command.h"
-#include "clock.h"
+#include "tools/common/cli/cli_number.h"
+#include "tools/lab/bench/bench_command.h"
+#include "wire/posix/clock.h"
 
-#include <cli_number.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdarg.h>

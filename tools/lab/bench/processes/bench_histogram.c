@@ -1,7 +1,7 @@
 /* Collects latencies in buckets (bench_histogram.h). */
 #include "bench_histogram.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <string.h>
 

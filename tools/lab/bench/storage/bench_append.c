@@ -1,10 +1,10 @@
 /* Measures appending: with storage, and with plain writes of the same size for comparison. */
 #include "bench_storage.h"
 
-#include "bench_cluster.h"
-#include "bench_histogram.h"
 #include "bench_records.h"
-#include "time_units.h"
+#include "tools/lab/bench/cluster/bench_cluster.h"
+#include "tools/lab/bench/processes/bench_histogram.h"
+#include "wire/posix/time_units.h"
 
 #include <errno.h>
 #include <fcntl.h>

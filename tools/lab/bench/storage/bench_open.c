@@ -2,12 +2,12 @@
 #include "bench_storage.h"
 
 #include "bench_records.h"
-#include "min_max.h"
+#include "storage/names/file_names.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/fs.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <file_names.h>
 #include <inttypes.h>
 #include <malloc.h>
 #include <stdio.h>

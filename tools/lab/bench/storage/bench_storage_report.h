@@ -2,8 +2,8 @@
 #ifndef BENCH_STORAGE_REPORT_H
 #define BENCH_STORAGE_REPORT_H
 
-#include "bench_report.h"
 #include "bench_storage.h"
+#include "tools/lab/bench/cluster/bench_report.h"
 
 struct bench_append_row {
     struct bench_append_point point;

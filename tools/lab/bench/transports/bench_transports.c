@@ -3,9 +3,9 @@
  * is answered by 8 bytes. */
 #include "bench_transports.h"
 
-#include "time_units.h"
+#include "tools/common/cli/cli_heap.h"
+#include "wire/posix/time_units.h"
 
-#include <cli_heap.h>
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>

@@ -1,7 +1,7 @@
 /* Chooses the acts of a seed, and parses and prints their options (sim_acts.h). */
 #include "sim_acts.h"
 
-#include "sim_run.h"
+#include "tools/lab/sim/sim_run.h"
 
 #include <stdio.h>
 #include <string.h>

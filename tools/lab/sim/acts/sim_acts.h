@@ -6,7 +6,7 @@
 #ifndef SIM_ACTS_H
 #define SIM_ACTS_H
 
-#include "sim_counts.h"
+#include "tools/lab/sim/campaign/sim_counts.h"
 
 #include <stdbool.h>
 #include <stddef.h>

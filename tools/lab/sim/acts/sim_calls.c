@@ -1,7 +1,7 @@
 /* A program that submits, retries and reads with short and long timeouts (sim_calls.h). */
 #include "sim_calls.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -18,8 +18,8 @@
 #ifndef SIM_CALLS_H
 #define SIM_CALLS_H
 
-#include "replica_top.h"
-#include "sim_run.h"
+#include "node/replica/replica_top.h"
+#include "tools/lab/sim/sim_run.h"
 
 struct sim_replica {
     struct dgraft_replica replica;

@@ -1,6 +1,6 @@
 /* What the calls must do in a healthy cluster (sim_calls.h). */
-#include "min_max.h"
 #include "sim_calls.h"
+#include "wire/posix/min_max.h"
 
 #include <string.h>
 

@@ -1,8 +1,8 @@
 /* A member's program submits at a fixed rate over slow links, and retries each UNKNOWN at once (sim_steady.h). */
-#include "min_max.h"
 #include "sim_calls.h"
 #include "sim_stage.h"
 #include "sim_steady.h"
+#include "wire/posix/min_max.h"
 
 #define EVERY_SEEDS      3u
 #define COMMAND_BYTES    1000u

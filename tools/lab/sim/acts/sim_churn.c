@@ -2,7 +2,7 @@
  * and a disk is wiped and returned under its old id. While a member's disk is gone, usually only its removal is
  * requested (except in the act "careless"). A disk is taken only if every other voter knows its identity;
  * sim_operator.c takes one at any time. */
-#include "sim_run.h"
+#include "tools/lab/sim/sim_run.h"
 
 #include <stdlib.h>
 

@@ -1,9 +1,9 @@
 /* Runs a client's queue without threads, and shortens its sessions (sim_client_queue.h). */
 #include "sim_client_queue.h"
 
-#include "min_max.h"
+#include "node/client/client_state.h"
+#include "wire/posix/min_max.h"
 
-#include <client_state.h>
 #include <dgraft/session_entry.h>
 
 static void await_nothing(void *context, struct dgraft_transport *transport, int descriptor, dgraft_time_ns wait_ns)

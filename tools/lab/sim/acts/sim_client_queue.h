@@ -2,9 +2,8 @@
 #ifndef SIM_CLIENT_QUEUE_H
 #define SIM_CLIENT_QUEUE_H
 
-#include "sim_random.h"
-
-#include <client_queue.h>
+#include "node/client/threads/client_queue.h"
+#include "node/testing/sim/sim_random.h"
 
 /* Puts a queue before a client, as kv.h and caller.h do. Its host gets a scheduler that never waits. */
 void sim_client_queue_open(struct client_queue *queue, struct client_engine *client, struct client_host *host);

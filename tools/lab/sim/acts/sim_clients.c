@@ -1,7 +1,7 @@
 /* Clients that propose and read, and the history of their answers. */
-#include "min_max.h"
-#include "sim_linear.h"
-#include "sim_run.h"
+#include "tools/lab/sim/checks/sim_linear.h"
+#include "tools/lab/sim/sim_run.h"
+#include "wire/posix/min_max.h"
 
 #include <stdlib.h>
 #include <string.h>

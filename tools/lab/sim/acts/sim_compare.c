@@ -3,8 +3,8 @@
  * it in time, and none after that member was rebuilt (L-DIFFER). If that member can know that its state is wrong, it must
  * hand over and pass on no snapshot of it; no other may take its own for wrong (L-WRONG). Nor may it answer a read
  * (I-ANSWER). */
-#include "sim_run.h"
 #include "sim_stage.h"
+#include "tools/lab/sim/sim_run.h"
 
 #include <xxhash.h>
 

@@ -3,7 +3,7 @@
  * that snapshot, or a member that was away receives it.
  *
  *   I-KEEP   a member that has loaded the snapshot knows who was removed, and notices if it has loaded another state */
-#include "driver_private.h"
+#include "node/driver/private/driver_private.h"
 #include "sim_stage.h"
 
 #include <stdlib.h>

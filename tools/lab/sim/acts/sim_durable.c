@@ -2,8 +2,8 @@
  * back when it starts, or those of some transactions earlier. If the node's directory was replaced by another or an
  * older one, or lost its end, the state machine's data may be refused; then the operator moves it away. Random numbers
  * come from a stream of their own. */
-#include "min_max.h"
-#include "sim_run.h"
+#include "tools/lab/sim/sim_run.h"
+#include "wire/posix/min_max.h"
 
 #define DURABLE_SEED UINT64_C(0x6475726162696c65)
 

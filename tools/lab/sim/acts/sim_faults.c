@@ -1,5 +1,5 @@
 /* The faults that happen to nodes and links during a run. */
-#include "sim_run.h"
+#include "tools/lab/sim/sim_run.h"
 
 enum fault {
     FAULT_PARTITION,

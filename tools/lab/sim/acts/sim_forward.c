@@ -1,6 +1,6 @@
 /* The act "forward": nodes have the option `forward`, and clients propose at any of them. Besides the rules for all
  * commands, those of one node must take effect in the order in which it accepted them (I-ORDER). */
-#include "sim_run.h"
+#include "tools/lab/sim/sim_run.h"
 
 #define AT_ANY_NODE 550000u /* per million proposals */
 

@@ -2,8 +2,8 @@
  *
  *   L-LAG  in the act "lag", clients offer more commands than the followers can apply. After some seconds a majority
  *          needs little more than a second for what is committed, and commands are still being committed */
-#include "min_max.h"
 #include "sim_stage.h"
+#include "wire/posix/min_max.h"
 
 #define COMMAND_MIN_NS (4 * NS_PER_MS)
 #define COMMAND_MAX_NS (16 * NS_PER_MS)

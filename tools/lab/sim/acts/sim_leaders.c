@@ -5,7 +5,7 @@
  *   L-STEADY  with opposite lists, or a best member that restarts every second, the leadership is handed over at most
  *             ten times in ten minutes. Most seeds watch only the first seconds */
 #include "sim_stage.h"
-#include "time_units.h"
+#include "wire/posix/time_units.h"
 
 #include <string.h>
 

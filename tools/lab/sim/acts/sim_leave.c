@@ -4,7 +4,7 @@
  *   L-HAND    a leader hands over within a few round trips, although a minority of the voters has just stopped. Each
  *             voter that answers and does not take over may cost one more heartbeat. The election may cost two: address
  *             translation may drop a vote request, and a voter may drop the next to ask who the candidate is */
-#include "driver_private.h"
+#include "node/driver/private/driver_private.h"
 #include "sim_stage.h"
 
 #define COMMANDS_MAX 150u /* for three sessions */

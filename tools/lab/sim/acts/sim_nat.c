@@ -6,7 +6,7 @@
  * expire now and then, and datagrams to an expired one are lost.
  *
  * A node on a host with several addresses sends everything from its mapping, which never expires. */
-#include "sim_run.h"
+#include "tools/lab/sim/sim_run.h"
 
 #include <stdio.h>
 

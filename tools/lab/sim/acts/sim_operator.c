@@ -1,7 +1,7 @@
 /* Simulates an operator who follows the manual at any time, even if nodes are down or changes are under way. Removed
  * nodes return with an empty disk or at another address, and lost disks are replaced. One thing is avoided, because no
  * cluster could survive it: while one member's disk is gone, no other disk is taken. */
-#include "sim_run.h"
+#include "tools/lab/sim/sim_run.h"
 
 #include <string.h>
 

@@ -5,7 +5,7 @@
  * are also lost more often, late, or forged. The forger listens on the network, so its reports quote the probe. During
  * the faults it deceives any node, which may cost elections, but must break no other rule. Afterwards it deceives only
  * node 1, which must cost none (L-QUIET). */
-#include "sim_run.h"
+#include "tools/lab/sim/sim_run.h"
 
 #include <stddef.h>
 

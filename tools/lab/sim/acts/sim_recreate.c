@@ -5,7 +5,7 @@
  *
  * Two cases are avoided: that the old disks could continue as a cluster, and that there are too few new initial members
  * to form one. */
-#include "sim_run.h"
+#include "tools/lab/sim/sim_run.h"
 
 #include <dgraft/inspect.h>
 

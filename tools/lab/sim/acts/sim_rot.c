@@ -3,12 +3,12 @@
  * the end is lost, those before them, until a start has checked them). If the others are not a majority without this
  * node, only committed entries are damaged: others may have no copy of the rest, and the node would wait for ever.
  * Meanwhile no other disk is wiped, and the node is never the only voter (sim_churn.c). */
-#include "min_max.h"
-#include "sim_run.h"
+#include "storage/log/disk_format.h"
+#include "tools/lab/sim/sim_run.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/inspect.h>
 
-#include <disk_format.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

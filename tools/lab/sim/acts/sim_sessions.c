@@ -1,6 +1,6 @@
 /* Clients that retry through sessions. Each has a few commands under way and proposes them again, also to other nodes
  * and while an earlier try is under way, until it knows their results. */
-#include "sim_run.h"
+#include "tools/lab/sim/sim_run.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* At the end of a run, the disks of a healthy cluster all run out of space. As long as writes fit into the existing
  * segments, there must be a leader that commits, even if a new one has to be elected. If snapshots have failed, that
  * leader may take no commands (decision 28), but it must still commit its first entry. */
-#include "sim_run.h"
+#include "tools/lab/sim/sim_run.h"
 
 #define WRITES_MAX     4000u /* until no node has space for another segment */
 #define WRITE_BYTES    400u

@@ -4,8 +4,8 @@
  *   I-SKEW  in the act "skew", the clocks of a minority neither shorten nor prolong a lease, under any leader, and also
  *           across a full stop
  *   L-SKEW  if all clocks are set later, the log time follows within seconds */
-#include "min_max.h"
 #include "sim_stage.h"
+#include "wire/posix/min_max.h"
 
 #define ROUNDS 4u
 

@@ -2,7 +2,7 @@
 #ifndef SIM_STAGE_H
 #define SIM_STAGE_H
 
-#include "sim_run.h"
+#include "tools/lab/sim/sim_run.h"
 
 /* Returns false if an earlier trial has left the cluster with a fault, or damage may still be found. */
 bool sim_stage_is_clear(const struct sim_run *run);

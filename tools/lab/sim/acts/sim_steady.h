@@ -9,7 +9,7 @@
 #ifndef SIM_STEADY_H
 #define SIM_STEADY_H
 
-#include "sim_run.h"
+#include "tools/lab/sim/sim_run.h"
 
 #define SIM_STEADY_SECONDS_MAX 64u
 

@@ -8,9 +8,9 @@
  * It also takes commands over fast links that reorder and lose nothing. L-REORDER: if the delays differ by less than a
  * quarter of a round trip, no append is refused, and the commands take at most 1.5 times as long as on the same links
  * with the longest delay. They may send no more bytes than a transfer. */
-#include "min_max.h"
-#include "sim_run.h"
 #include "sim_stage.h"
+#include "tools/lab/sim/sim_run.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/session_entry.h>
 

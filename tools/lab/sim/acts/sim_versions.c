@@ -1,8 +1,8 @@
 /* The acts "upgrade" and "clock". Nodes start with newer and older programs, and an operator raises the cluster's
  * version and changes the members at any time. Clocks jump ahead and back. */
-#include "min_max.h"
-#include "sim_run.h"
-#include "time_units.h"
+#include "tools/lab/sim/sim_run.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
 #include <stdlib.h>
 

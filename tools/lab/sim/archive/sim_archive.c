@@ -1,8 +1,8 @@
 /* The archiver's process in the act "archive", its faults, and what happens in turn (sim_archive.h). */
 #include "sim_archive.h"
+#include "node/client/kv/kv_frontend.h"
+#include "node/state/file_write.h"
 
-#include <file_write.h>
-#include <kv_frontend.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -16,9 +16,8 @@
 #ifndef SIM_ARCHIVE_H
 #define SIM_ARCHIVE_H
 
-#include "sim_life.h"
-
-#include <archiver.h>
+#include "tools/common/archive/archiver.h"
+#include "tools/lab/sim/life/sim_life.h"
 
 #define SIM_ARCHIVE_ROOT      "a" /* a simulated disk has short paths */
 #define SIM_ARCHIVE_FILES_MAX 4096u

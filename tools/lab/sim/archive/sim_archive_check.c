@@ -1,7 +1,7 @@
 /* The rules of the act "archive" (sim_archive.h). */
+#include "node/state/file_write.h"
 #include "sim_archive.h"
 
-#include <file_write.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,9 +1,9 @@
 /* Runs many seeds in parallel processes (sim_campaign.h). */
 #include "sim_campaign.h"
 
-#include "clock.h"
-#include "min_max.h"
-#include "sim_run.h"
+#include "tools/lab/sim/sim_run.h"
+#include "wire/posix/clock.h"
+#include "wire/posix/min_max.h"
 
 #include <signal.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
 #ifndef SIM_CAMPAIGN_H
 #define SIM_CAMPAIGN_H
 
-#include "sim_acts.h"
+#include "tools/lab/sim/acts/sim_acts.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,10 +1,10 @@
 /* raftctl sim: simulates whole clusters in one process, each from a seed. */
 #include "sim_command.h"
 #include "sim_campaign.h"
+#include "tools/common/cli/cli_parse.h"
+#include "tools/common/cli/cli_value.h"
 
 #include <argp.h>
-#include <cli_parse.h>
-#include <cli_value.h>
 #include <errno.h>
 #include <string.h>
 

@@ -3,7 +3,7 @@
 #ifndef SIM_COUNTS_H
 #define SIM_COUNTS_H
 
-#include "sim_fault_counts.h"
+#include "node/testing/sim/sim_fault_counts.h"
 
 #include <stdint.h>
 

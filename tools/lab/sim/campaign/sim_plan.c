@@ -1,5 +1,5 @@
 /* Draws the size of a run, its faults and its duration from the seed. */
-#include "sim_run.h"
+#include "tools/lab/sim/sim_run.h"
 
 #define PAYLOAD_SEED       UINT64_C(0x7061796c6f616473)
 #define BATCH_HEADER_BYTES 128u

@@ -1,9 +1,9 @@
 /* Runs one seed, and after a finding again, with everything that helps to understand it. Each run has a process of its
  * own, because the finding may be that the process ends. */
-#include "min_max.h"
 #include "sim_campaign.h"
-#include "sim_run.h"
-#include "time_units.h"
+#include "tools/lab/sim/sim_run.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 #include "sim_trace.h"
 
-#include "time_units.h"
+#include "wire/posix/time_units.h"
 
 #include <stdarg.h>
 #include <xxhash.h>

@@ -1,6 +1,6 @@
 /* I-CAUSE: a member is added or removed, and the version rises, only for a request that was made before, and was not
  * refused. So a request that is NOT_DONE never takes effect, unless another one asks for the same. */
-#include "sim_run.h"
+#include "tools/lab/sim/sim_run.h"
 
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 /* The checker's main rules: elections, commits, and what a turn may change (sim_check.h). */
 #include "sim_check.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <stdarg.h>
 #include <stdlib.h>

@@ -29,12 +29,12 @@
 #ifndef SIM_CHECK_H
 #define SIM_CHECK_H
 
-#include "sim_counts.h"
-#include "sim_machine.h"
+#include "node/testing/sim/sim_network.h"
 #include "sim_members.h"
-#include "sim_network.h"
-#include "sim_trace.h"
 #include "sim_tree.h"
+#include "tools/lab/sim/campaign/sim_counts.h"
+#include "tools/lab/sim/campaign/sim_trace.h"
+#include "tools/lab/sim/world/sim_machine.h"
 
 #include <dgraft/driver.h>
 

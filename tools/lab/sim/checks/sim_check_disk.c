@@ -1,8 +1,8 @@
 /* Checks what reached a node's disk, by decoding the synced bytes with storage's own decoders, but without its
  * state. */
-#include "disk_format.h"
-#include "min_max.h"
 #include "sim_check.h"
+#include "storage/log/disk_format.h"
+#include "wire/posix/min_max.h"
 
 #include <stdlib.h>
 #include <string.h>

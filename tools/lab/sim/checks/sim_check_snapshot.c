@@ -1,8 +1,8 @@
 /* I-SNAP: checks snapshots when they get their names and when they are sent. The checker's own history keeps the
  * entries that were removed from a log, so a log that begins after a snapshot can be compared completely. */
-#include "disk_format.h"
-#include "min_max.h"
 #include "sim_check.h"
+#include "storage/log/disk_format.h"
+#include "wire/posix/min_max.h"
 
 #include <string.h>
 #include <xxhash.h>

@@ -1,7 +1,7 @@
 /* I-VERSION and I-TIME: checks the version of the cluster's commands, and the log's time (sim_check.h). */
-#include "min_max.h"
 #include "sim_check.h"
-#include "time_units.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
 
 #include <dgraft/session_entry.h>
 

@@ -1,6 +1,6 @@
 /* Checks the messages between nodes when they are sent. */
-#include "min_max.h"
 #include "sim_check.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/fragment.h>
 #include <dgraft/frame.h>

@@ -4,7 +4,7 @@
  *   L-HEALTH   in the act "health", disks hang or followers are not heard, in the healthy cluster at the end of a run.
  *              Each member that cannot do its part names the true cause in time, the others stay healthy, the leader
  *              knows which voters count, and all are healthy again afterwards */
-#include "sim_stage.h"
+#include "tools/lab/sim/acts/sim_stage.h"
 
 #define SILENCE_NS    (5000 * NS_PER_MS)
 #define STALL_NS      (10000 * NS_PER_MS) /* without a write-stall time */

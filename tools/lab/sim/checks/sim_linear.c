@@ -1,7 +1,7 @@
 /* Checks the history of a register (sim_linear.h). */
 #include "sim_linear.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <stdlib.h>
 

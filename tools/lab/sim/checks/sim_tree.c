@@ -1,7 +1,7 @@
 /* Stores all entries that were ever sent or written (sim_tree.h). */
 #include "sim_tree.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <stdlib.h>
 #include <string.h>

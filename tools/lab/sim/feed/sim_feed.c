@@ -1,7 +1,7 @@
 /* What a seed draws for the act "feed", and its scenes (sim_feed.h). */
 #include "sim_feed.h"
+#include "node/driver/driver_top.h"
 
-#include <driver_top.h>
 #include <stdlib.h>
 
 #define POLL_NS     (50 * NS_PER_MS)

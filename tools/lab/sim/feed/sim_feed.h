@@ -20,8 +20,8 @@
 #ifndef SIM_FEED_H
 #define SIM_FEED_H
 
-#include "caller_request.h"
-#include "sim_life.h"
+#include "node/client/caller/caller_request.h"
+#include "tools/lab/sim/life/sim_life.h"
 
 #define SIM_FEED_CONSUMERS  5u
 #define SIM_FEED_STEADY     2u /* the first consumers never lag, freeze or skip */

@@ -1,7 +1,7 @@
 /* The events of the act "feed", and the rules for the answers that consumers get (sim_feed.h). */
+#include "node/driver/private/driver_private.h"
 #include "sim_feed.h"
 
-#include <driver_private.h>
 #include <string.h>
 
 #define DATA_BYTES_MAX     12000u

@@ -6,11 +6,11 @@
 #ifndef SIM_HOST_H
 #define SIM_HOST_H
 
-#include "min_max.h"
-#include "replica_top.h"
-#include "sim_run.h"
-#include "sim_sockets.h"
-#include "sim_task.h"
+#include "node/replica/replica_top.h"
+#include "node/testing/sim/sim_sockets.h"
+#include "node/testing/sim/sim_task.h"
+#include "tools/lab/sim/sim_run.h"
+#include "wire/posix/min_max.h"
 
 #define SIM_HOST_ADDRESS_BYTES  32u
 #define SIM_HOST_SEGMENT_BYTES  UINT64_C(16384)

@@ -6,7 +6,7 @@
  * restored. Some seeds have a steady load instead. */
 #include "sim_kv.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <stdlib.h>
 #include <string.h>

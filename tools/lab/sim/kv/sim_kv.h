@@ -15,13 +15,12 @@
 #ifndef SIM_KV_H
 #define SIM_KV_H
 
-#include "sim_client_queue.h"
-#include "sim_run.h"
-#include "time_units.h"
-
-#include <feed_ring.h>
-#include <kv_frontend.h>
-#include <kv_service.h>
+#include "node/client/kv/kv_frontend.h"
+#include "node/state/feed_ring.h"
+#include "tools/common/kv/kv_service.h"
+#include "tools/lab/sim/acts/sim_client_queue.h"
+#include "tools/lab/sim/sim_run.h"
+#include "wire/posix/time_units.h"
 
 #define SIM_KV_RESTORE_NS (10 * NS_PER_S) /* clients keep their cluster for so long */
 #define SIM_KV_STRANGER   7u              /* the slot of the only node of another cluster; that of a member is its id */

@@ -7,8 +7,7 @@
  *   I-KV-CLUSTER  another cluster applies no put and answers no get. A restored one does after ten seconds
  *   I-KV-END      every call ends once, within its timeout */
 #include "sim_kv.h"
-
-#include <kv_command.h>
+#include "tools/common/kv/kv_command.h"
 
 #define FAIL(world, rule, call, text)                                                                                  \
     sim_check_fail(&(world)->run->check, rule ": call %llu " text, (unsigned long long)(call)->number)

@@ -1,9 +1,9 @@
 /* The clients of the act "kv", their calls, and the host that they run on (sim_kv.h). */
 #include "sim_kv.h"
 
-#include "min_max.h"
+#include "node/client/kv/kv_request.h"
+#include "wire/posix/min_max.h"
 
-#include <kv_request.h>
 #include <netdb.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,9 +1,9 @@
 /* The nodes of the act "kv": raftd without its threads and sockets (sim_kv.h). */
-#include "min_max.h"
+#include "node/admin/admin_private.h"
 #include "sim_kv.h"
+#include "tools/common/kv/kv_snapshot.h"
+#include "wire/posix/min_max.h"
 
-#include <admin_private.h>
-#include <kv_snapshot.h>
 #include <stdlib.h>
 #include <string.h>
 

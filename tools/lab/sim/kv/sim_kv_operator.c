@@ -2,8 +2,8 @@
  *
  * I-KV-OPERATE: a change or an upgrade that is DONE was in force, and a node that a transfer names has led. An upgrade
  * that is NOT_DONE never takes effect. A cluster that begins with a `first_version` applies every command with it. */
-#include "min_max.h"
 #include "sim_kv.h"
+#include "wire/posix/min_max.h"
 
 #define POLL_NS (5 * NS_PER_MS)
 

@@ -1,7 +1,7 @@
 /* A distant server starts a thread for each request, at a fixed rate. All share one client, through its real queue
  * (sim_steady.h). */
 #include "sim_kv.h"
-#include "sim_steady.h"
+#include "tools/lab/sim/acts/sim_steady.h"
 
 #include <stdlib.h>
 

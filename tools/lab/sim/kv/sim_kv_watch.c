@@ -6,11 +6,11 @@
  *   L-WATCH  Soon after the faults, it has all changes. */
 #include "sim_kv.h"
 
-#include "min_max.h"
+#include "node/client/kv/kv_watch.h"
+#include "node/driver/private/driver_private.h"
+#include "tools/common/kv/kv_command.h"
+#include "wire/posix/min_max.h"
 
-#include <driver_private.h>
-#include <kv_command.h>
-#include <kv_watch.h>
 #include <stdlib.h>
 #include <string.h>
 

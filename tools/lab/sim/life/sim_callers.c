@@ -1,11 +1,11 @@
 /* What a seed draws for the act "callers", what its operator does, and when calls must succeed (sim_callers.h). */
 #include "sim_callers.h"
 
-#include "callers.h"
-#include "min_max.h"
-#include "sessions.h"
+#include "node/driver/private/driver_private.h"
+#include "node/replica/callers/callers.h"
+#include "node/state/sessions.h"
+#include "wire/posix/min_max.h"
 
-#include <driver_private.h>
 #include <stdlib.h>
 
 #define POLL_NS        (50 * NS_PER_MS)

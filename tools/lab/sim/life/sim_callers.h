@@ -38,10 +38,9 @@
 #ifndef SIM_CALLERS_H
 #define SIM_CALLERS_H
 
-#include "sim_client_queue.h"
+#include "node/client/caller/caller_request.h"
 #include "sim_life.h"
-
-#include <caller_request.h>
+#include "tools/lab/sim/acts/sim_client_queue.h"
 
 #define SIM_CALLERS_HOST              6u /* all callers run there */
 #define SIM_CALLERS_BALANCER          "10.0.0.9:8000"

@@ -2,10 +2,10 @@
  * (sim_callers.h). A link is a socket of its own that leads to one member. That member relays from a second socket,
  * while it runs and no partition is in the way. */
 #include "sim_callers.h"
+#include "wire/posix/tcp_address.h"
 
 #include <stdlib.h>
 #include <string.h>
-#include <tcp_address.h>
 
 #define SILENT_NS (2 * NS_PER_S) /* as in tcp_client.c */
 

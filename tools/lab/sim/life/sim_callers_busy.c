@@ -2,10 +2,9 @@
  * program retries each UNKNOWN. The rules for calls hold throughout, and L-CALL-WINDOW (sim_callers.h). */
 #include "sim_callers_queue.h"
 
-#include "min_max.h"
-#include "sessions.h"
-
-#include <client_state.h>
+#include "node/client/client_state.h"
+#include "node/state/sessions.h"
+#include "wire/posix/min_max.h"
 
 #define CALL_BYTES      16u
 #define IN_FLIGHT_MIN   200u

@@ -2,9 +2,9 @@
  *
  * An asker sends plain datagrams to the leader, and repeats them as callers of every version do. It asks its next
  * question when `query` has answered the last one, or after its timeout. The real callers go on meanwhile. */
+#include "node/driver/private/driver_private.h"
 #include "sim_callers.h"
 
-#include <driver_private.h>
 #include <string.h>
 
 #define QUERY_NS      (20 * NS_PER_MS)

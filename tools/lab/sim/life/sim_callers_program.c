@@ -3,8 +3,8 @@
  * A command or question has the word of its rule (8 bytes), the size of its reply u32, zeros, and its number u32. A
  * waiter's zeros begin with the number of commands that it wants u32. The result of a command is its place u32 and its
  * number u32. The answer to a question begins with the number of commands u32 and the last of them u32. */
-#include "min_max.h"
 #include "sim_callers.h"
+#include "wire/posix/min_max.h"
 
 #include <string.h>
 

@@ -3,7 +3,7 @@
 #define SIM_CALLERS_QUEUE_H
 
 #include "sim_callers.h"
-#include "sim_steady.h"
+#include "tools/lab/sim/acts/sim_steady.h"
 
 struct sim_steady_caller {
     struct sim_steady steady;

@@ -5,9 +5,9 @@
  * faults may still replace the leader, and then the L rules are not judged. */
 #include "sim_callers.h"
 
-#include "callers.h"
+#include "node/driver/private/driver_private.h"
+#include "node/replica/callers/callers.h"
 
-#include <driver_private.h>
 #include <string.h>
 
 #define STEP_NS         NS_PER_MS

@@ -1,10 +1,9 @@
 /* Questions that wait until the state has a certain number of commands: I-CALL-WAIT and L-CALL-WAIT (sim_callers.h). */
 #include "sim_callers.h"
 
-#include "callers.h"
-#include "min_max.h"
-
-#include <driver_private.h>
+#include "node/driver/private/driver_private.h"
+#include "node/replica/callers/callers.h"
+#include "wire/posix/min_max.h"
 
 #define AHEAD_MAX   60u               /* commands: a second or two, if nothing is wrong */
 #define MAX_WAIT_NS (30 * NS_PER_S)   /* outlasts the faults */

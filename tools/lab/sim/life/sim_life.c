@@ -2,9 +2,9 @@
  * ends when the cluster has recovered from them. */
 #include "sim_life.h"
 
-#include "sim_archive.h"
 #include "sim_callers.h"
-#include "sim_feed.h"
+#include "tools/lab/sim/archive/sim_archive.h"
+#include "tools/lab/sim/feed/sim_feed.h"
 
 #include <stdlib.h>
 

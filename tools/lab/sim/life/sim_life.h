@@ -25,8 +25,8 @@
 #ifndef SIM_LIFE_H
 #define SIM_LIFE_H
 
-#include "replica_state.h"
-#include "sim_host.h"
+#include "node/replica/base/replica_state.h"
+#include "tools/lab/sim/host/sim_host.h"
 
 #define SIM_LIFE_MEMBERS_MAX  4u
 #define SIM_LIFE_OPERATOR     7u /* its host */

@@ -1,8 +1,8 @@
 /* The backups of the act "life" (sim_life.h): a member writes one to its disk, as for dgraft_replica_backup, or the
  * operator reads one over the network, as raftctl does. The operator keeps the newest in a safe place. */
-#include "backup_request.h"
-#include "min_max.h"
+#include "node/admin/backup_request.h"
 #include "sim_life.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/admin.h>
 #include <dgraft/frame.h>

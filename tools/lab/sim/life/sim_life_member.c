@@ -1,8 +1,8 @@
 /* The process of a member of the act "life": it is opened as a program does, and the simulator stands in for the
  * threads of its node (sim_life.h). */
-#include "min_max.h"
-#include "sim_feed.h"
-#include "sim_timers.h"
+#include "tools/lab/sim/feed/sim_feed.h"
+#include "tools/lab/sim/timers/sim_timers.h"
+#include "wire/posix/min_max.h"
 
 #include <string.h>
 

@@ -1,10 +1,10 @@
 /* The program of the act "life" (sim_life.h). Its state is the list of its commands, in memory or on a disk. A command
  * ends with its number. */
-#include "min_max.h"
-#include "sim_archive.h"
 #include "sim_callers.h"
-#include "sim_feed.h"
-#include "sim_timers.h"
+#include "tools/lab/sim/archive/sim_archive.h"
+#include "tools/lab/sim/feed/sim_feed.h"
+#include "tools/lab/sim/timers/sim_timers.h"
+#include "wire/posix/min_max.h"
 
 #include <stdlib.h>
 #include <string.h>

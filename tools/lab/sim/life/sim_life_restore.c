@@ -1,9 +1,9 @@
 /* The restores of the act "life" (sim_life.h). The operator gives each new member a copy of what is left, and repeats a
  * restore that has met a fault. What it must give is worked out here, from the history and the records in the log. */
-#include "file_names.h"
-#include "file_write.h"
-#include "min_max.h"
-#include "sim_archive.h"
+#include "node/state/file_write.h"
+#include "storage/names/file_names.h"
+#include "tools/lab/sim/archive/sim_archive.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/restore.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* What the act "life" adds to a host's system: directories, a time of day, and a disk that fills up (sim_life.h). */
-#include "file_names.h"
-#include "min_max.h"
-#include "sim_feed.h"
+#include "storage/names/file_names.h"
+#include "tools/lab/sim/feed/sim_feed.h"
+#include "wire/posix/min_max.h"
 
 #include <string.h>
 

@@ -1,8 +1,8 @@
 /* The events, the network and the faults of the act "life" (sim_life.h). */
-#include "sim_archive.h"
 #include "sim_callers.h"
-#include "sim_feed.h"
-#include "sim_timers.h"
+#include "tools/lab/sim/archive/sim_archive.h"
+#include "tools/lab/sim/feed/sim_feed.h"
+#include "tools/lab/sim/timers/sim_timers.h"
 
 #include <stdarg.h>
 #include <stdlib.h>

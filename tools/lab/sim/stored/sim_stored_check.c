@@ -1,8 +1,8 @@
 /* The rules of the act "stored" for states and snapshots (sim_stored.h). */
-#include "disk_format.h"
-#include "file_names.h"
-#include "min_max.h"
 #include "sim_stored.h"
+#include "storage/log/disk_format.h"
+#include "storage/names/file_names.h"
+#include "wire/posix/min_max.h"
 
 #include <string.h>
 

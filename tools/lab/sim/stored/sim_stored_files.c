@@ -1,9 +1,9 @@
 /* Lets renames fail and snapshots rot, and checks which snapshots a member destroys or marks (sim_stored.h). */
-#include "disk_format.h"
-#include "file_names.h"
-#include "min_max.h"
+#include "node/state/snapshot_loader.h"
 #include "sim_stored.h"
-#include "snapshot_loader.h"
+#include "storage/log/disk_format.h"
+#include "storage/names/file_names.h"
+#include "wire/posix/min_max.h"
 
 #include <errno.h>
 #include <string.h>

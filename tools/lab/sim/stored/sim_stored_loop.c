@@ -3,9 +3,9 @@
  * The simulator runs one thread at a time. That is the program's during an open or a dispatch, and the node's at all
  * other times. While a loop is late, all else goes on within the wait of its node. So only one loop is late at a
  * time. */
-#include "min_max.h"
-#include "replica_save.h"
+#include "node/replica/replica_save.h"
 #include "sim_stored.h"
+#include "wire/posix/min_max.h"
 
 #include <string.h>
 #include <xxhash.h>

@@ -1,6 +1,6 @@
 /* Opens the replica of a member of the act "stored", and does what a refusal asks of the operator (sim_stored.h). */
-#include "file_names.h"
 #include "sim_stored.h"
+#include "storage/names/file_names.h"
 
 #include <string.h>
 

@@ -6,8 +6,8 @@
  *   L-SPACE    Once the other files are gone, all members take a third of a volume of commits, and save their states.
  *   L-DELETE   A state that grows too large to be saved takes commits until its disk is full. A member that
  *              falls behind may have no room for a snapshot before that, and the others must then go on. */
-#include "min_max.h"
 #include "sim_stored.h"
+#include "wire/posix/min_max.h"
 
 #define STEP_NS       (5 * NS_PER_MS)
 #define MAX_WAIT_NS   (20 * NS_PER_S)

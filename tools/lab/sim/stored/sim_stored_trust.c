@@ -1,6 +1,6 @@
 /* The trials of the rules I-TRUST and L-SENT, which end the act "stored" (sim_stored.h). */
-#include "min_max.h"
 #include "sim_stored.h"
+#include "wire/posix/min_max.h"
 
 /* Idle members have compared their states by then. */
 #define JUDGED_NS (4 * NS_PER_S)

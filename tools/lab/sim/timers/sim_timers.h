@@ -17,7 +17,7 @@
 #ifndef SIM_TIMERS_H
 #define SIM_TIMERS_H
 
-#include "sim_life.h"
+#include "tools/lab/sim/life/sim_life.h"
 
 #define SIM_TIMERS_STEADY   2u             /* the first holders renew their leases; the others let them end */
 #define SIM_TIMERS_GRACE_NS (2 * NS_PER_S) /* also how long a member may be silent */

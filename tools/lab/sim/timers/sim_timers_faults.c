@@ -1,7 +1,7 @@
 /* The faults that the act "timers" adds to those of "life", and the stalls that they cause (sim_timers.h). */
+#include "node/driver/driver_top.h"
 #include "sim_timers.h"
 
-#include <driver_top.h>
 #include <string.h>
 
 #define CLOCK_ERROR_MAX_NS (20 * NS_PER_S)

@@ -1,7 +1,7 @@
 /* Prepares the cluster for the act "volume", and chooses its scenes (sim_volume.h). */
 #include "sim_volume.h"
-#include "driver_private.h"
-#include "sessions.h"
+#include "node/driver/private/driver_private.h"
+#include "node/state/sessions.h"
 
 #define SEGMENT_BYTES 16384u
 

@@ -1,9 +1,8 @@
 /* Mixes the faults that hinder snapshots, ends them, and checks that all members recover (sim_volume.h). */
-#include "driver_backup.h"
-#include "min_max.h"
+#include "node/driver/private/driver_backup.h"
 #include "sim_volume.h"
-
-#include <file_names.h>
+#include "storage/names/file_names.h"
+#include "wire/posix/min_max.h"
 
 #define STRIKES       8u
 #define REMOVAL_STEPS 4u

@@ -1,9 +1,9 @@
 /* Checks I-RESERVE (sim_volume.h) by the files on a disk. It asks the node nothing. */
-#include "min_max.h"
 #include "sim_volume.h"
+#include "storage/log/disk_format.h"
+#include "wire/posix/min_max.h"
 
 #include <assert.h>
-#include <disk_format.h>
 #include <string.h>
 
 #define FOLDER "data/"

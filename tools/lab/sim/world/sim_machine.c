@@ -1,7 +1,7 @@
 /* The state machine of simulations (sim_machine.h). */
 #include "sim_machine.h"
 
-#include "min_max.h"
+#include "wire/posix/min_max.h"
 
 #include <dgraft/session_entry.h>
 

@@ -1,10 +1,10 @@
 /* A simulated node: opening, turns, writes, crashes, and what its callbacks report. */
-#include "min_max.h"
-#include "shortage.h"
-#include "sim_run.h"
+#include "node/driver/private/driver_private.h"
+#include "storage/log/disk_format.h"
+#include "storage/room/shortage.h"
+#include "tools/lab/sim/sim_run.h"
+#include "wire/posix/min_max.h"
 
-#include <disk_format.h>
-#include <driver_private.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* A simulated node's disk: formats and replaces it, and tells the checker what becomes durable on it. */
-#include "sim_run.h"
+#include "storage/log/disk_format.h"
+#include "tools/lab/sim/sim_run.h"
 
-#include <disk_format.h>
 #include <string.h>
 #include <unistd.h>
 

@@ -1,7 +1,7 @@
 /* Simulates the program around a node. Its callbacks take time, now and then as much as an election timeout. There may
  * also be a command that it cannot apply, so that it dies at each start until a better version is installed. */
-#include "min_max.h"
-#include "sim_run.h"
+#include "tools/lab/sim/sim_run.h"
+#include "wire/posix/min_max.h"
 
 /* How often a call of `apply` takes long. */
 #define LONG_CALLS 20000u

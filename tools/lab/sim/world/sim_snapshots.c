@@ -1,10 +1,9 @@
 /* Simulates snapshots: what the state machine writes and loads, when the work on their files is done, and damage to
  * parts while they are being received. Random numbers come from a stream of their own. */
-#include "sim_run.h"
-
-#include <disk_format.h>
-#include <driver_private.h>
-#include <machine_stream.h>
+#include "node/driver/private/driver_private.h"
+#include "node/state/machine_stream.h"
+#include "storage/log/disk_format.h"
+#include "tools/lab/sim/sim_run.h"
 
 #define PART_PATH "data/" DGRAFT_SNAPSHOT_PART_FILE
 

@@ -1,11 +1,11 @@
 #include "sql_ahead.h"
 
-#include "c_locale.h"
-#include "only_voter.h"
-#include "replica_bookmark.h"
+#include "node/directory/only_voter.h"
+#include "node/replica/base/replica_bookmark.h"
 #include "sql_search.h"
-#include "sql_sibling.h"
-#include "sql_transaction.h"
+#include "tools/sqlite/member/sql_sibling.h"
+#include "tools/sqlite/member/sql_transaction.h"
+#include "wire/posix/c_locale.h"
 
 #include <errno.h>
 #include <string.h>

@@ -6,7 +6,7 @@
 #ifndef SQL_AHEAD_H
 #define SQL_AHEAD_H
 
-#include "sql_machine.h"
+#include "tools/sqlite/state/sql_machine.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,9 +1,9 @@
 #include "sql_search.h"
 
-#include "file_names.h"
-#include "sql_directory.h"
-#include "sql_filter.h"
-#include "sql_transaction.h"
+#include "storage/names/file_names.h"
+#include "tools/sqlite/member/sql_transaction.h"
+#include "tools/sqlite/state/sql_directory.h"
+#include "tools/sqlite/state/sql_filter.h"
 
 struct search {
     char replica[PATH_MAX]; /* its directory */

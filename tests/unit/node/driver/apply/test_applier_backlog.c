@@ -1,5 +1,5 @@
 /* Reads behind a state machine that is seconds behind the log, and keeps getting commands. */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 

@@ -1,5 +1,5 @@
 /* Followers whose state machines are slower than the leader's, under a load that never lets up. */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 

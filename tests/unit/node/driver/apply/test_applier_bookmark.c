@@ -1,6 +1,6 @@
 /* State machines that are durable by themselves: whatever a crash leaves of node and machine, each command has its
  * effect once, nothing is built again that is there, and data that belongs to another log is refused. */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* Members compare their results and states, and report a difference only if there is one. */
-#include "driver_rig.h"
-#include "machine_stream.h"
+#include "node/state/machine_stream.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* Turns of a node while its state machine applies commands. The machine of this test lets the whole cluster go on
  * before it returns, as another thread would (dgraft_driver_set_threads). */
-#include "driver_rig.h"
-#include "driver_top.h"
+#include "node/driver/driver_top.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* A state machine that is durable by itself, whose commits take time, and which reports its state as lost. */
-#include "driver_rig.h"
-#include "quick_start.h"
+#include "node/directory/quick_start.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 

@@ -1,8 +1,8 @@
 /* A random run of a cluster whose state machines are often slow: the other nodes, and brief turns of the same node, go
  * on while one applies commands. Nothing that Raft promises may suffer, and the program's functions are never called
  * beside its machine. */
-#include "driver_rig.h"
-#include "driver_top.h"
+#include "node/driver/driver_top.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* The judging of checkpoints, for orders of reports that a cluster of three cannot show. */
-#include "comparison.h"
+#include "node/driver/apply/comparison.h"
 
 #include <criterion/criterion.h>
 

@@ -1,6 +1,6 @@
 /* Segments that are kept when the log drops them, and clusters that begin with an inherited log. */
-#include "driver_rig.h"
-#include "file_names.h"
+#include "storage/names/file_names.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/history.h>

@@ -1,7 +1,7 @@
 /* Random lives of a member that keeps its log: damage, repairs, absences and deposed leaders. Its status, an inspection and
  * a restore must agree on the entries that it has. */
-#include "driver_rig.h"
-#include "file_names.h"
+#include "storage/names/file_names.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/history.h>

@@ -1,6 +1,6 @@
 /* The rules for events that the simulator's act "feed" does not reach. */
-#include "driver_rig.h"
-#include "driver_top.h"
+#include "node/driver/driver_top.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 

@@ -1,5 +1,5 @@
 /* A retry does not append its command while a withdrawn copy may be on its way through the log. */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 

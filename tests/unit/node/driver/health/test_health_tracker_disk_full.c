@@ -1,5 +1,5 @@
 /* A node whose disk is full comes back when there is room, with what is on its disk, and with nothing else. */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

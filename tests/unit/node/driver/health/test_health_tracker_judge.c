@@ -1,9 +1,9 @@
 /* When a node is healthy, and when a member is silent. The election timeout is 150 ms. */
-#include "driver_rig.h"
-#include "peers_parts.h"
+#include "node/driver/peers/peers_parts.h"
+#include "node/driver/private/driver_private.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
-#include <driver_private.h>
 #include <string.h>
 
 static struct rig_cluster cluster;

@@ -1,5 +1,5 @@
 /* A node that lacks descriptors or space takes nothing for damaged, and continues when the shortage has ended. */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

@@ -1,5 +1,5 @@
 /* Who leads while disks are slow. The election timeout is 150 ms. */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 

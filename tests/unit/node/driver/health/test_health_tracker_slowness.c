@@ -1,5 +1,5 @@
 /* When a member logs that its disk or its program is slow. */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* A disk that fails: the node says so, answers everything, acknowledges nothing more. */
-#include "harness.h"
-#include "lone_driver.h"
-#include "temp_directory.h"
+#include "tests/support/harness.h"
+#include "tests/support/temp_directory.h"
+#include "tests/unit/node/driver/lone_driver.h"
 
 #include <dgraft/node.h>
 

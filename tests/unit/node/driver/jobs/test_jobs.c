@@ -1,5 +1,5 @@
 /* The handing over of jobs, with an owner that only counts its calls. */
-#include "jobs.h"
+#include "node/driver/jobs/jobs.h"
 
 #include <criterion/criterion.h>
 

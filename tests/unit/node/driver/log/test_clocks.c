@@ -1,5 +1,5 @@
 /* The majority's time, as node 1 finds it from the members' readings. */
-#include "clocks.h"
+#include "node/driver/log/clocks.h"
 
 #include <criterion/criterion.h>
 

@@ -1,6 +1,6 @@
 /* What a member does and says while its log waits at its bound. The simulator's act "volume" checks the invariant. */
-#include "driver_backup.h"
-#include "driver_rig.h"
+#include "node/driver/private/driver_backup.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

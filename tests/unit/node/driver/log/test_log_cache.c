@@ -1,4 +1,4 @@
-#include "log_cache.h"
+#include "node/driver/log/log_cache.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

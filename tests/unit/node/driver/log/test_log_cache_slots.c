@@ -1,5 +1,5 @@
 /* Small commands fill the slots of the window before they fill its memory. A node must get out of that by itself. */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 

@@ -1,5 +1,5 @@
 /* When a node marks the end of its log. Heartbeats are 30 ms apart. */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/inspect.h>

@@ -1,6 +1,6 @@
 /* When a node polls: for the rest of a batch before it writes, and for more work after a large write. */
-#include "driver_rig.h"
-#include "driver_top.h"
+#include "node/driver/driver_top.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* A disk that reads wrongly, or not at all, though what is on it is whole. Now and then that is no matter; when it goes
  * on, the node stops taking part and says why. */
-#include "driver_rig.h"
-#include "driver_top.h"
+#include "node/driver/driver_top.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

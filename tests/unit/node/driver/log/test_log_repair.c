@@ -1,5 +1,5 @@
 /* Damaged entries that no other member has: the leader's log holds others in their place. */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

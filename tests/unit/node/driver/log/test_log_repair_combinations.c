@@ -2,7 +2,7 @@
  * Storage" (FAST'18): what is whole somewhere is recovered everywhere; otherwise the cluster waits and says which disks
  * were asked; and never is anything lost or invented.
  */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/inspect.h>

@@ -1,5 +1,5 @@
 /* The log's time in a cluster of three whose clocks differ. */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/frame.h>

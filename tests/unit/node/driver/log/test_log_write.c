@@ -1,6 +1,6 @@
 /* During which writes a node asks its loop to listen. */
-#include "driver_private.h"
-#include "driver_rig.h"
+#include "node/driver/private/driver_private.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 

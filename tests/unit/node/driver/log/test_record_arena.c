@@ -1,4 +1,4 @@
-#include "record_arena.h"
+#include "node/driver/log/record_arena.h"
 
 #include <criterion/criterion.h>
 

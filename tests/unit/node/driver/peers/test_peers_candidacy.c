@@ -1,6 +1,6 @@
 /* Old copies of directories, and new ones, do not elect a leader that lacks the data. */
-#include "driver_private.h"
-#include "driver_rig.h"
+#include "node/driver/private/driver_private.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

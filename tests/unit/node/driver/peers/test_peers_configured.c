@@ -1,7 +1,7 @@
 /* Members whose programs give other addresses than the log: right ones are used and get into the log, wrong ones do
  * no harm. */
-#include "driver_rig.h"
-#include "peers_parts.h"
+#include "node/driver/peers/peers_parts.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

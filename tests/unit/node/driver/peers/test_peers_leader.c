@@ -1,6 +1,6 @@
 /* When a follower probes its leader's port, and what follows. Heartbeats are 30 ms apart, and the election timeout is
  * 150 ms. */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 

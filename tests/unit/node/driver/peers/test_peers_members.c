@@ -1,7 +1,7 @@
 /* A follower goes by the members that its log names, whatever index they stand at: an index may be used again. */
-#include "lone_driver.h"
-#include "moved_members.h"
-#include "temp_directory.h"
+#include "node/directory/moved_members.h"
+#include "tests/support/temp_directory.h"
+#include "tests/unit/node/driver/lone_driver.h"
 
 #include <dgraft/node.h>
 

@@ -1,6 +1,6 @@
 /* Founders that were restored from different data exchange nothing. */
-#include "driver_rig.h"
-#include "driver_top.h"
+#include "node/driver/driver_top.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 

@@ -1,5 +1,5 @@
 /* Member 3 is removed, and added again on a new machine. The old machine goes on running, and must not pass for it. */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 

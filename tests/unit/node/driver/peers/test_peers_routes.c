@@ -1,6 +1,6 @@
 /* One process may send from several addresses, and counts at all of them. A second process with a copy of the disk does
  * not count. */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

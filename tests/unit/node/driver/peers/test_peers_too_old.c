@@ -1,6 +1,6 @@
 /* A node whose ABOUT lacks a required feature is ignored until it is upgraded, and the operator is told once. */
-#include "driver_rig.h"
-#include "driver_top.h"
+#include "node/driver/driver_top.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* The table that decides about a stored state keeps its rules for every combination of facts. */
-#include "reconcile_table.h"
+#include "node/driver/private/reconcile_table.h"
 
 #include <criterion/criterion.h>
 

@@ -1,5 +1,5 @@
 /* What a driver looks at before it asks its core for other members. */
-#include <change_check.h>
+#include "node/driver/requests/change_check.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* What waits for an answer keeps no memory that storage could give back: a leader whose proposals are durable, but not
  * committed, forgets their records, sends them from its files, and applies them from there. */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* A proposal that another leader overwrote can be proposed again once it was answered and released. */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* Sessions through a driver: a retry applies once and gets the same answer, whatever happened in between. One node, a
  * real directory and no network. */
-#include "lone_driver.h"
+#include "tests/unit/node/driver/lone_driver.h"
 
 #include <criterion/criterion.h>
 

@@ -1,6 +1,6 @@
 /* The version of a cluster's commands rises only if every member has it, and stops members that are too old. */
-#include "driver_rig.h"
-#include "restore_state.h"
+#include "node/restore/restore_state.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 

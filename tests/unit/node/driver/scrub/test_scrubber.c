@@ -1,5 +1,5 @@
 /* What rots on a node's disk is found in the background, and had from the others, before anybody wanted to read it. */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

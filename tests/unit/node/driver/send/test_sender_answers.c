@@ -1,5 +1,5 @@
 /* Large answers to a client that repeats its requests. */
-#include "lone_driver.h"
+#include "tests/unit/node/driver/lone_driver.h"
 
 #include <criterion/criterion.h>
 

@@ -1,5 +1,5 @@
 /* The beacon that a node sends on a bus. */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 

@@ -1,5 +1,5 @@
 /* When appends and forwarded commands travel in bursts, and what happens after a loss. */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* A leader sends through a slow link whose queue never overflows. It must keep that queue short, because its heartbeats
  * wait there, too, and it must send nothing twice. */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

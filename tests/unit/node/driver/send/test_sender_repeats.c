@@ -1,5 +1,5 @@
 /* What a member repeats leaves singly, and a fragment's late acknowledgement holds up no append. */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/record.h>

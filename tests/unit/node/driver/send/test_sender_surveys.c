@@ -1,5 +1,5 @@
 /* Requests for votes leave as questions, and their answers by the token that the question came with. */
-#include "lone_driver.h"
+#include "tests/unit/node/driver/lone_driver.h"
 
 #include <criterion/criterion.h>
 

@@ -1,5 +1,5 @@
 /* When commits count as late. L-SPARE of the simulator tries what follows from that on slow links. */
-#include "sender_yield.h"
+#include "node/driver/send/sender_yield.h"
 
 #include <criterion/criterion.h>
 

@@ -1,5 +1,5 @@
 /* The rule for the log's bound, on round numbers. The capacity is 15,000, the reserve 6,000, and the margin 500. */
-#include "bound_rule.h"
+#include "node/driver/snapshot/bound_rule.h"
 
 #include <criterion/criterion.h>
 

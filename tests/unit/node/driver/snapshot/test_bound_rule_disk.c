@@ -1,6 +1,6 @@
 /* The bound beside a state on a disk, on round numbers. The longest log is 9,600, the margin 2,000, and the share
  * 7,600. */
-#include "bound_rule.h"
+#include "node/driver/snapshot/bound_rule.h"
 
 #include <criterion/criterion.h>
 

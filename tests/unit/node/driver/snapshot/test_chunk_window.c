@@ -1,5 +1,5 @@
 /* Which chunks of a snapshot leave on a connection. */
-#include "chunk_window.h"
+#include "node/driver/snapshot/chunk_window.h"
 
 #include <criterion/criterion.h>
 

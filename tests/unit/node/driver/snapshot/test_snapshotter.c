@@ -1,6 +1,6 @@
 /* Snapshots through drivers: made, compacted behind, sent to who lags, resumed, taken up; and every crash on the way.
  */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* Backups that the driver prepares and keeps (driver_backup.h). */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/stored_state.h>

@@ -1,8 +1,8 @@
 /* Snapshots that wait while the log grows quickly, and the limits of that wait. */
-#include "driver_rig.h"
+#include "storage/names/file_names.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
-#include <file_names.h>
 #include <string.h>
 
 #define STATE_BYTES UINT64_C(40000)

@@ -1,5 +1,5 @@
 /* A snapshot's bytes are sent once, although a datagram is lost or the follower's address changes. */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 

@@ -1,5 +1,5 @@
 /* The leader says which follower is too slow for the load, and blames no other. */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* A state machine whose `snapshot` and `restore` take long (SNAPSHOT_CALLS_LIKE_APPLY). It lets the whole cluster go on
  * before it returns, as another thread would. */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <stdlib.h>

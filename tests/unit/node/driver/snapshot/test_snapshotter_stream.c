@@ -1,8 +1,8 @@
 /* Snapshots in pieces: what is written is the state as it was when it began, whatever is applied meanwhile; whatever is
  * begun is ended once, however it ends. */
-#include "driver_rig.h"
-#include "driver_top.h"
-#include "snapshotter_parts.h"
+#include "node/driver/driver_top.h"
+#include "node/driver/snapshot/snapshotter_parts.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

@@ -1,6 +1,6 @@
 /* A node with damage whose log is the only one long enough to lead: nobody leads, what it lacks is compacted, and the
  * other's snapshot mends it. Nothing of what stands behind is lost. */
-#include "driver_rig.h"
+#include "tests/unit/node/driver/driver_rig.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>
