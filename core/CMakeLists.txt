@@ -10,7 +10,6 @@ dgraft_component(core INCLUDE include SOURCES
     membership/rolled_back.c
     snapshots/compact.c snapshots/install.c snapshots/recv_snapshot_chunk.c snapshots/snapshot_donor.c
     snapshots/snapshot_send.c
-    probes/probe_timer.h probes/skipped_heartbeats.h
     reads/follower_reads.c reads/lease.c reads/reads.c
     repair/disk_alarm.c repair/recv_fetch.c repair/recv_fetch_answer.c repair/repair.c
     checks/adopt.c checks/broken.c checks/core_check.c checks/core_check_snapshot.c checks/core_check_step.c)

@@ -1,7 +1,5 @@
 include(support/entries.cmake)
 
-include_directories(../wire/posix)
-
 # Short names for the libraries, in this folder only.
 foreach(library XXHASH SODIUM CRYPTO JANSSON PCAP CRITERION)
     if(TARGET PkgConfig::DGRAFT_${library})
@@ -29,7 +27,6 @@ endif()
 add_library(temp_directory STATIC EXCLUDE_FROM_ALL support/temp_directory.c)
 dgraft_compile_options(temp_directory)
 target_compile_definitions(temp_directory PRIVATE _GNU_SOURCE _FILE_OFFSET_BITS=64)
-target_include_directories(temp_directory PUBLIC support)
 
 # Criterion speaks to its workers by nanomsg, and nng has functions of the same names: the first in the list is taken.
 find_library(DGRAFT_NANOMSG NAMES libnanomsg.so.5 nanomsg)

@@ -24,7 +24,7 @@ dgraft_add_script(quickstart/built quick 20 tests/delivery/quickstart/run --buil
 
 dgraft_add_script(headers ci 10 ${gently} tests/checks/headers.sh)
 dgraft_add_script(core-files ci 40 ${gently} tests/delivery/core_files/run)
-dgraft_add_script(arrows ci 1 tests/checks/arrows.sh ${build})
+dgraft_add_script(layers ci 1 tests/checks/layers.py ${build})
 dgraft_add_script(modules ci 10 ${gently} tests/checks/modules.sh ${build} NEEDS dgraft dgraft_testing)
 dgraft_add_script(protocol ci 1 tests/checks/protocol.sh)
 dgraft_add_script(format ci 30 ${gently} tests/checks/format.sh)

@@ -1,4 +1,3 @@
-include_directories(../wire/posix) # clocks, threads and files: the library and the tools have one copy of each
 add_subdirectory(common/cli)
 add_subdirectory(common/kv)
 add_subdirectory(common/archive)

@@ -22,7 +22,7 @@ test_packages() {
     echo "${DGRAFT_BUILD_PACKAGES[@]}" libcriterion-dev ninja-build ccache python3 sqlite3
     case $1 in
     quick | search | paper | script | sim | cases | searches | campaign | explore | mutants) return ;;
-    arrows | protocol | purity) return ;;
+    protocol | purity) return ;;
     modules) echo jq ;;
     quickstart) echo locales ;;
     *) echo g++ binutils iproute2 nftables jq xz-utils bzip2 zstd libuv1-dev liblmdb-dev libleveldb-dev socat haproxy rclone locales libsqlcipher0 ;;&

@@ -4,14 +4,12 @@
 # So is that of test_cluster.h, which libdgraft.a does not use.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-source tests/checks/folders.sh
 export LC_ALL=C
-options=(-std=c11 -D_POSIX_C_SOURCE=200809L)
-for folder in "${FOLDERS[@]}"; do options+=("-I$(folder_include "$folder")"); done
+options=(-std=c11 -D_POSIX_C_SOURCE=200809L -I{core,wire/record,wire,storage,node}/include)
 
 # Names of files, which clang gives to unions without a name, are no part of it.
-layouts=$(for folder in "${FOLDERS[@]}"; do
-    for file in "$(folder_include "$folder")"/dgraft/*.h; do echo "#include <dgraft/${file##*/}>"; done
+layouts=$(for file in {core,wire/record,wire,storage,node}/include/dgraft/*.h; do
+    echo "#include <dgraft/${file##*/}>"
 done | clang "${options[@]}" -fsyntax-only -Xclang -fdump-record-layouts-complete -x c - |
     awk '/^\*\*\*/ { ours = 0 } / 0 \| (struct|union) dgraft_/ { ours = !/ dgraft_(replica|test)_/ } ours && NF' |
     sed -E 's/ ?\((unnamed|anonymous)[^)]*\)//; s/_Bool/bool/')

@@ -1,25 +1,16 @@
 #!/bin/bash
-# modules.sh BUILD [--include FOLDER | --file FOLDER FILE | --object FOLDER FILE | --source FILE | --client FILE]: the
-# folders of node/ keep their order.
-#   - A folder finds and includes only the headers of those below it. Above the driver, only driver/private is seen of it.
+# modules.sh BUILD [--object FOLDER FILE | --source FILE | --client FILE]: the code of node/ keeps the order of layers.txt.
 #   - No object uses a symbol of a higher folder, so their calls form no cycle. Only the driver's top steps the core.
 #   - The driver does not call dgraft_storage_free_bytes, which returns 0 for unknown space.
 #   - The calls between the files of node/client form no cycle.
 #   - No file assigns to a field of another of the driver's modules, or of the client's.
-#   - Tools include exactly the private headers that private_headers.txt lists. Everybody may use wire/posix, and
-#     tools/lab may use node/testing/sim.
 # The options add a fault, for the test of this check.
 set -euo pipefail
 shopt -s nullglob
 cd "$(dirname "$0")/../.."
 export LC_ALL=C
 build=$1
-FOLDERS=(system metrics protocol state flight directory driver/{private,base,jobs,log,peers,send,requests,forward,apply}
-    driver/{feed,compact,reconcile,quarantine,snapshot,scrub,health} driver restore admin client/host client/base client
-    client/{threads,feed,kv,caller} runtime replica/{base,callers,calls,bootstrap,operate} replica replica/{check,abi}
-    testing/sim testing) # from the bottom up
-FOLDERS=("${FOLDERS[@]/#/node/}")
-PRIVATE=tests/checks/private_headers.txt
+mapfile -t FOLDERS < <(grep '^node/' tests/checks/layers.txt) # from the bottom up
 status=0
 
 complain() {
@@ -28,47 +19,8 @@ complain() {
     done
 }
 
-# in_order PROGRAM: runs awk with the `level` of each folder, and the function `sees`.
-in_order() {
-    awk -v "folders=${FOLDERS[*]}" '
-        BEGIN { for (i = split(folders, names); i > 0; i--) level[names[i]] = i }
-        function sees(user, owner) {
-            return level[owner] <= level[user] && (user ~ /driver/ || owner !~ /driver/ || owner ~ /private/)
-        }'"$1"
-}
-
 complain < <(find node -name '*.[ch]' -not -path 'node/include/*' -printf '%h\n' | sort -u |
-    grep -vxFf <(printf '%s\n' "${FOLDERS[@]}") | sed 's/$/ has no place in the order of tests\/checks\/modules.sh/')
-
-# Prints "FOLDER FOLDER_ON_ITS_PATH".
-include_paths() {
-    jq -r --arg top "$PWD/" '.[] | select(.command | contains("dgraft_node_objects")) | (.file | ltrimstr($top)) as $file |
-        .command | split(" -I")[1:][] | ltrimstr("\"") | ltrimstr($top) | "\($file | split("/")[:-1] | join("/")) \(.)"' \
-        "$build/compile_commands.json" | tr -d '"' | sort -u
-    [ "${2:-}" != --include ] || echo "node/driver/log $3"
-}
-# shellcheck disable=SC2016 # for awk
-complain < <(include_paths "$@" | in_order '
-    $2 in level { count++; if (!sees($1, $2)) print $1 " finds the headers of " $2 }
-    END { if (count < length(level)) print "too few include paths were found" }')
-
-# Prints "FOLDER FOLDER_OF_THE_HEADER HEADER FILE" for each include of a private header of the library.
-private_includes() {
-    local pattern='^ *# *include *["<][^">]+'
-    {
-        grep -roE --include '*.[ch]' "$pattern" node tools
-        [ "${2:-}" != --file ] || grep -HoE --label "$3/${4##*/}" "$pattern" <"$4"
-    } | sed -E '/["<](dgraft|sys|linux|netinet)\//d; s|^((.*)/[^/]*):.*["</]|\2 \1 |' |
-        awk 'FNR == NR { owner[$1] = $2; next } $3 in owner { print $1, owner[$3], $3, $2 }' \
-            <(find core wire storage node -name '*.h' -not -path '*/include/*' -not -path 'wire/posix/*' -printf '%f %h\n') -
-}
-includes=$(private_includes "$@")
-# shellcheck disable=SC2016 # for awk
-complain < <(in_order '$1 in level && $2 in level && (!sees($1, $2) || $1 ~ /replica/ && $3 == "node_loop.h") {
-    print $4 " includes " $2 "/" $3 ", which " $1 " must not see" }' <<<"$includes")
-complain < <(comm -3 <(awk '/^tools/ && !/^tools.lab.* node.testing.sim / { print $1, $3 }' <<<"$includes" | sort -u) \
-    <(awk '/^tools/ { for (i = 2; i <= NF; i++) print $1, $i }' $PRIVATE | sort -u) |
-    sed -E "s|^\t(.*) (.*)|\1 no longer includes \2: delete it from $PRIVATE|; t; s| (.*)| includes \1, which is private|")
+    grep -vxFf <(printf '%s\n' "${FOLDERS[@]}") | sed 's/$/ has no line in tests\/checks\/layers.txt/')
 
 # Prints "FOLDER TYPE SYMBOL" for all external symbols.
 symbols() {
@@ -85,7 +37,8 @@ symbols() {
 }
 found=$(symbols "$@")
 # shellcheck disable=SC2016 # for awk
-complain < <(in_order '
+complain < <(awk -v "folders=${FOLDERS[*]}" '
+    BEGIN { for (i = split(folders, names); i > 0; i--) level[names[i]] = i }
     $2 != "U" { home[$3] = $1 }
     $2 == "U" { used[$1 " " $3] }
     END {

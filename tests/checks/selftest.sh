@@ -48,8 +48,30 @@ expect refuse 'a header that needs another' $here/headers.sh "$work/needs.h"
 expect refuse 'a header that is not C++' $here/headers.sh "$work/only_c.h"
 expect refuse 'a header without a guard' $here/headers.sh "$work/once.h"
 
-expect pass 'the folders as they are' $here/arrows.sh "$build"
-expect refuse 'a core that sees records' $here/arrows.sh "$build" -Iwire/record/include
+expect pass 'the includes as they are' $here/layers.py "$build"
+while read -r wanted file header what; do
+    expect "$wanted" "$what" $here/layers.py "$build" "$file" "$header"
+done <<'END'
+pass node/replica/new.c node/replica/operate/replica_operate.h an include downwards
+refuse node/replica/calls/new.c node/replica/operate/replica_operate.h an include upwards
+refuse node/replica/new.c replica_operate.h an include without its folder
+refuse core/log/new.c dgraft/record.h a core that includes records
+pass storage/new.c dgraft/record.h records in storage
+refuse storage/new.c dgraft/frame.h frames in storage
+refuse wire/new.c dgraft/storage.h storage in wire
+pass tools/raftd/new.c node/driver/private/driver_private.h the opening of a wall
+refuse tools/raftd/new.c node/driver/log/log.h a tool that goes through the wall of the driver
+refuse node/replica/new.c node/driver/driver_top.h a replica that goes through it
+refuse node/driver/new.c core/state.h the wall of the core
+refuse node/driver/new.c storage/log/disk_format.h the wall of storage
+refuse node/replica/new.c node/runtime/node_loop.h the wall of the runtime
+refuse tools/raftctl/new.c node/testing/sim/sim_disk.h the wall of the simulated system
+refuse tools/raftctl/new.c tests/support/harness.h a test's header in a product
+pass tests/unit/new.c node/driver/log/log.h a test that looks behind a wall
+END
+mkdir "$work/paths"
+jq -n --arg top "$PWD" '[{file: "new.c", command: "cc \([range(7) | "-I\($top)/\(.)" | @sh] | join(" "))"}]' >"$work/paths/compile_commands.json"
+expect refuse 'seven include folders' $here/layers.py "$work/paths"
 
 archive upwards <<<'void dgraft_sender_flush(void); void dgraft_e(void); void dgraft_e(void) { dgraft_sender_flush(); }'
 printf 'void a(void) { sender->log->durable = 0; }\n' >"$work/assigns.c"
@@ -61,11 +83,6 @@ archive measures <<<'void dgraft_storage_free_bytes(void); void dgraft_e(void); 
 expect refuse 'a measurement that takes unknown space for none' $here/modules.sh "$build" --object driver/log "$work/measures.o"
 archive resends <<<'void dgraft_client_resend(void); void dgraft_client_flush(void); void dgraft_client_flush(void) { dgraft_client_resend(); }'
 expect refuse "a cycle among the client's files" $here/modules.sh "$build" --client "$work/resends.o"
-printf '#include "replica_operate.h"\n' >"$work/includes.c"
-expect pass 'an include downwards' $here/modules.sh "$build" --file node/replica "$work/includes.c"
-expect refuse 'an include upwards' $here/modules.sh "$build" --file node/replica/calls "$work/includes.c"
-expect refuse 'a private header that is not listed' $here/modules.sh "$build" --file tools/raftd "$work/includes.c"
-expect refuse "a higher module's header" $here/modules.sh "$build" --include node/driver/apply
 expect refuse "an assignment to another module's field" $here/modules.sh "$build" --source "$work/assigns.c"
 
 printf 'int a(void)\n{\n    return 0;\n}\n' >"$work/good.c"
@@ -107,7 +124,7 @@ cp "$work/good.c" "$work/twice/wire/one.c"
 seq 801 | sed 's/.*/int a&;/' >"$work/long/core/long.c"
 touch "$work"/good/core/more{2..40} "$work"/crowded/core/more{2..41}
 printf '/* TO''DO: later */\n' >"$work/later/core/later.c"
-printf '#include "../wire/two.h"\n' >"$work/climbs/core/climbs.c"
+printf '#include "../core/one.h"\n' >"$work/climbs/wire/climbs.c"
 printf '[two](a/two.c)\n' >"$work/link/README.md"
 printf '# C and C++\n# C and C++\n[a](#c-and-c) [b](README.md#c-and-c-1)\n' >>"$work/good/README.md"
 printf '```\n# Comment\n```\n[a](#comment)\n' >"$work/anchor/README.md"
@@ -173,7 +190,7 @@ sed -i 's/^## When members differ$/## Divergence/' "$work/cited/docs/operations.
 expect refuse 'a manual without a heading that messages cite' $here/cited.sh "$work/cited"
 
 mkdir "$work/layout"
-cp --parents $here/{layout,folders}.sh {core,wire,wire/record,storage,node}/include/dgraft/*.h "$work/layout"
+cp --parents $here/layout.sh {core,wire,wire/record,storage,node}/include/dgraft/*.h "$work/layout"
 expect pass 'the public structs as they are' "$work/layout/$here/layout.sh"
 sed -i 's/^struct dgraft_applied {$/&\n    uint64_t one_more;/' "$work/layout/node/include/dgraft/driver.h"
 expect refuse 'a struct with one more field' "$work/layout/$here/layout.sh"

@@ -1,6 +1,6 @@
 #!/bin/bash
 # tree.sh [DIRECTORY]: rules on the tree's files that a machine can check: one subject and one name per file, none beyond
-# 800 lines, no folder beyond 40 files, nothing left for later, no way around the arrows, links in the docs that lead
+# 800 lines, no folder beyond 40 files, nothing left for later, links in the docs that lead
 # somewhere, their width (docs.sh), the headings that programs cite (cited.sh), the length of the manual and of its
 # reading path (reading.sh), and a number that goes with the layout of the public structs.
 set -euo pipefail

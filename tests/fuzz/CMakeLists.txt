@@ -14,21 +14,19 @@ elseif(DGRAFT_FUZZ_ENGINE)
     endif()
 endif()
 add_custom_target(fuzz_all)
-include_directories(support)
 
 # dgraft_fuzzer(NAME INPUT_BYTES_MAX n COVERS "text"
-#               SOURCES ... RIG ... LINKS ... INCLUDES ...): the fuzz target fuzz_NAME.
+#               SOURCES ... RIG ... LINKS ...): the fuzz target fuzz_NAME.
 #
 # COVERS tells users which input the target parses, in at most 80 characters. Keep the first three arguments on the
 # first line: the scripts read them from there, before anything is installed.
 # Inputs grow up to n bytes: what only larger ones reach is the business of unit tests, and a small one runs many times
 # as often. RIG is what serves the decoder its bytes: it is checked by the sanitizers, but what it does is no coverage.
 function(dgraft_fuzzer name)
-    cmake_parse_arguments(FUZZ "" "INPUT_BYTES_MAX;COVERS" "SOURCES;RIG;LINKS;INCLUDES" ${ARGN})
+    cmake_parse_arguments(FUZZ "" "INPUT_BYTES_MAX;COVERS" "SOURCES;RIG;LINKS" ${ARGN})
     add_executable(fuzz_${name} ${FUZZ_SOURCES} ${FUZZ_RIG})
     dgraft_compile_options(fuzz_${name})
     target_compile_definitions(fuzz_${name} PRIVATE _GNU_SOURCE)
-    target_include_directories(fuzz_${name} PRIVATE ${FUZZ_INCLUDES})
     target_link_libraries(fuzz_${name} PRIVATE ${FUZZ_LINKS})
     if(NOT DGRAFT_FUZZ)
         target_link_libraries(fuzz_${name} PRIVATE fuzz_plain_main)

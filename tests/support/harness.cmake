@@ -1,7 +1,6 @@
 # The harness for tests in C that run in real time. Link the library that is named after the header; harness_members
-# also has harness_nodes.h. Criterion's programs find harness.h without it.
+# also has harness_nodes.h.
 add_library(harness INTERFACE)
-target_include_directories(harness INTERFACE ${CMAKE_CURRENT_LIST_DIR})
 target_compile_definitions(harness INTERFACE _GNU_SOURCE)
 
 function(dgraft_harness_library name) # and its sources
@@ -17,7 +16,6 @@ dgraft_harness_library(node_clock node_clock.c)
 target_link_options(node_clock INTERFACE -Wl,--wrap=clock_gettime,--wrap=ppoll)
 
 dgraft_harness_library(harness_replicas harness_replicas.c)
-target_include_directories(harness_replicas PRIVATE ${DGRAFT_NODE_FOLDERS})
 target_link_libraries(harness_replicas PUBLIC harness_members node_clock)
 
 add_executable(same_address support/same_address.c)

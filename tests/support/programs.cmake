@@ -13,7 +13,7 @@ endfunction()
 
 # dgraft_test_program(NAME ...): the Criterion program test_NAME. It takes every test_FILE.c in or below its folder that
 # no earlier program has taken. ctest runs each file as unit/FILE, in the tier `quick` unless an option says otherwise.
-# A file in a subfolder also has the label unit/SUBFOLDER, and finds the headers of the program's folder.
+# A file in a subfolder also has the label unit/SUBFOLDER.
 #   KIND kind        another kind than `unit`; the files of `sim` run as sim/FILE, in the tier `ci`
 #   FOLDER name      a subfolder instead of the current folder; it is also a label
 #   FILES file...    only these: they replace functions that the folder's other tests need
@@ -21,9 +21,9 @@ endfunction()
 #   SEARCHES file... long searches, for the tier `search`
 #   SPLIT file word  the file's tests whose names begin with the word run apart, as the cases unit/FILE_WORD; the others
 #                    are in the tier `ci`
-#   SOURCES, LINKS, INCLUDES, DEFINES: what the program needs besides
+#   SOURCES, LINKS, DEFINES: what the program needs besides
 function(dgraft_test_program name)
-    cmake_parse_arguments(TEST "" "FOLDER;KIND" "FILES;CASES;SEARCHES;SPLIT;SOURCES;LINKS;INCLUDES;DEFINES" ${ARGN})
+    cmake_parse_arguments(TEST "" "FOLDER;KIND" "FILES;CASES;SEARCHES;SPLIT;SOURCES;LINKS;DEFINES" ${ARGN})
     set(program test_${name})
     get_filename_component(folder "./${TEST_FOLDER}" ABSOLUTE)
     if(TEST_FILES)
@@ -38,7 +38,6 @@ function(dgraft_test_program name)
     add_executable(${program} ${paths} ${TEST_SOURCES})
     dgraft_compile_options(${program})
     target_compile_definitions(${program} PRIVATE _GNU_SOURCE ${DGRAFT_EVERY} ${TEST_DEFINES})
-    target_include_directories(${program} PRIVATE ${TEST_INCLUDES})
     # Criterion's library has a main function too, so ours is linked as an object.
     target_link_libraries(${program} PRIVATE test_main ${DGRAFT_CRITERION} ${TEST_LINKS} temp_directory dgraft_criterion)
     if(NOT TEST_KIND STREQUAL "sim")
@@ -56,7 +55,6 @@ function(dgraft_test_program name)
         file(RELATIVE_PATH subfolder "${folder}" "${parent}")
         if(subfolder)
             list(APPEND labels unit/${subfolder}) # a bare name, such as sqlite, may be the label of other tests
-            target_include_directories(${program} PRIVATE "${folder}")
         endif()
 
         string(REGEX REPLACE ".*/test_(.+)\\.c$" "\\1" file "${path}")

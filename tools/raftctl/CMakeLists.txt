@@ -1,12 +1,11 @@
 # raftctl_folder(NAME SOURCES ... LINKS ...): makes the library raftctl_NAME of the folder NAME, for the program, its unit tests and
-# the fuzz targets. A folder finds only the headers of the libraries that it links.
+# the fuzz targets.
 function(raftctl_folder name)
     cmake_parse_arguments(FOLDER "" "" "SOURCES;LINKS" ${ARGN})
     list(TRANSFORM FOLDER_SOURCES PREPEND ${name}/)
     add_library(raftctl_${name} STATIC ${FOLDER_SOURCES})
     dgraft_compile_options(raftctl_${name})
     target_compile_definitions(raftctl_${name} PRIVATE _GNU_SOURCE)
-    target_include_directories(raftctl_${name} PUBLIC ${name})
     target_link_libraries(raftctl_${name} PUBLIC ${FOLDER_LINKS})
     target_link_libraries(raftctl PRIVATE raftctl_${name})
 endfunction()
@@ -19,21 +18,17 @@ target_link_libraries(raftctl PRIVATE dgraft_bench dgraft_explore dgraft::sim)
 
 raftctl_folder(input LINKS dgraft_cli dgraft::dgraft PkgConfig::DGRAFT_ARCHIVE PkgConfig::DGRAFT_ZLIB
     SOURCES input_files.c input_store.c input_stream.c input_unpack.c)
-target_include_directories(raftctl_input PRIVATE "${PROJECT_SOURCE_DIR}/storage/inspection") # rebuilt_headers.h
 raftctl_folder(common LINKS raftctl_input kv_client dgraft_cli dgraft_point PkgConfig::DGRAFT_JANSSON
     SOURCES archive_folders.c client_options.c field_names.c finding_report.c json_output.c local_instance.c
             point_options.c)
-dgraft_uses_private(raftctl_common PUBLIC restore) # stored_archive.h, verdict_visit.h
 
 # Commands for a running cluster
 raftctl_folder(store LINKS raftctl_common
     SOURCES command_delete.c command_get.c command_list.c command_load.c command_put.c command_watch.c
             list_print.c load_import.c load_json.c load_lanes.c load_progress.c load_walk.c store_change.c store_read.c
             value_file.c)
-dgraft_uses_private(raftctl_store PRIVATE client/feed client/threads) # kv_watch.h
 raftctl_folder(lock LINKS raftctl_common
     SOURCES command_lock.c lock_job.c lock_lease.c lock_store.c)
-dgraft_uses_private(raftctl_lock PRIVATE client/feed) # feed_call.h
 raftctl_folder(call LINKS raftctl_store PkgConfig::DGRAFT_SODIUM
     SOURCES call_options.c command_query.c command_submit.c)
 raftctl_folder(status LINKS raftctl_common dgraft_cluster_metrics
@@ -45,7 +40,6 @@ raftctl_folder(member LINKS raftctl_common dgraft_status
             member_report.c)
 raftctl_folder(backup LINKS raftctl_member raftctl_store
     SOURCES backup_check.c backup_fetch.c backup_source.c command_backup.c command_snapshot.c)
-dgraft_uses_private(raftctl_backup PRIVATE admin driver/private)
 raftctl_folder(archive LINKS raftctl_backup dgraft_archiver dgraft_http
     SOURCES archive_health.c archive_upkeep.c command_archive.c)
 
@@ -53,19 +47,15 @@ raftctl_folder(archive LINKS raftctl_backup dgraft_archiver dgraft_http
 raftctl_folder(format LINKS raftctl_common dgraft_status
     SOURCES command_format.c format_damaged.c format_from.c format_hint.c format_join.c format_opaque.c format_salvage.c
             format_sessions.c format_snapshot.c format_spool.c command_restore.c format_options.c)
-dgraft_uses_private(raftctl_format PRIVATE directory state system) # the decoders of a snapshot
 raftctl_folder(key LINKS raftctl_common
     SOURCES command_key.c)
 raftctl_folder(inspect LINKS raftctl_format
     SOURCES command_inspect.c inspect_archive.c inspect_follow.c inspect_hint.c inspect_json.c inspect_other.c
             inspect_payload.c inspect_history.c inspect_object.c inspect_row.c inspect_run.c inspect_sessions.c inspect_text.c
             inspect_path.c inspect_verdict.c)
-dgraft_uses_private(raftctl_inspect PUBLIC directory state) # the table of sessions, marker files
-target_include_directories(raftctl_inspect PRIVATE "${PROJECT_SOURCE_DIR}/storage/inspection") # inspect_bulk.h
 raftctl_folder(log LINKS raftctl_inspect PkgConfig::DGRAFT_XXHASH
     SOURCES command_log.c log_archive.c log_conditions.c log_decoder.c log_filter.c log_grep.c log_kept.c log_pending.c
             log_print.c log_raw.c log_reader.c log_show.c log_stats.c log_summary.c)
-target_include_directories(raftctl_log PRIVATE "${PROJECT_SOURCE_DIR}/storage/inspection") # inspect_bulk.h
 raftctl_folder(verify LINKS raftctl_common
     SOURCES command_verify.c verify_backups.c verify_findings.c verify_json.c verify_logs.c verify_members.c
             verify_replicas.c verify_survivor.c verify_text.c verify_verdict.c)

@@ -1,8 +1,7 @@
 # The simulator's own parts, and a slice of what it is for.
-dgraft_test_program(sim_findings KIND sim FILES sim_findings LINKS dgraft::sim dgraft_kv
-                    INCLUDES ${DGRAFT_STORAGE_FOLDERS} ${DGRAFT_NODE_FOLDERS})
+dgraft_test_program(sim_findings KIND sim FILES sim_findings LINKS dgraft::sim dgraft_kv)
 target_link_options(test_sim_findings PRIVATE -Wl,--wrap=sim_leaders_healed,--wrap=sim_kv_wait)
-dgraft_test_program(sim KIND sim LINKS dgraft::sim INCLUDES ${DGRAFT_STORAGE_FOLDERS} ${DGRAFT_NODE_FOLDERS})
+dgraft_test_program(sim KIND sim LINKS dgraft::sim)
 
 dgraft_add_test(sim/slice TIER quick KIND sim COMMAND dgraft_sim --seeds 40 --slice)
 dgraft_add_test(sim/icmp TIER quick KIND sim COMMAND dgraft_sim --seeds 20 --slice --acts icmp)

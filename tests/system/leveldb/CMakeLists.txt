@@ -10,7 +10,6 @@ if(NOT DGRAFT_LEVELDB)
 endif()
 
 dgraft_test_helper(leveldb_member ../lmdb/store_member.c LINKS harness dgraft::node PkgConfig::DGRAFT_XXHASH ${DGRAFT_LEVELDB})
-target_include_directories(leveldb_member PRIVATE ../lmdb)
 dgraft_add_test(cluster/leveldb TIER ci
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/restarts.py $<TARGET_FILE:leveldb_member> $<TARGET_FILE:raftctl>)
 dgraft_long_tests(15 cluster/leveldb)

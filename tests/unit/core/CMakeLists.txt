@@ -1,10 +1,9 @@
 add_library(core_rig STATIC core_rig.c core_cluster.c core_snapshot_rig.c)
 dgraft_compile_options(core_rig)
 target_compile_definitions(core_rig PRIVATE _GNU_SOURCE)
-target_include_directories(core_rig PUBLIC .)
 target_link_libraries(core_rig PUBLIC dgraft::core PRIVATE dgraft_criterion)
 
-dgraft_test_program(core LINKS core_rig INCLUDES ${DGRAFT_CORE_FOLDERS})
+dgraft_test_program(core LINKS core_rig)
 
 dgraft_add_test(unit/core_adopt TIER ci
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/core_adopt.sh" "${PROJECT_SOURCE_DIR}/core/state.h"

@@ -1,1 +1,1 @@
-dgraft_test_program(record LINKS dgraft::record INCLUDES ${DGRAFT_RECORD_FOLDERS})
+dgraft_test_program(record LINKS dgraft::record)

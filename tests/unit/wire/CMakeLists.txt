@@ -15,7 +15,6 @@ target_link_options(held_clock INTERFACE -Wl,--wrap=clock_gettime)
 dgraft_test_program(wire_names FILES ${with_names} SOURCES fake_names.c LINKS held_clock dgraft::wire)
 dgraft_test_program(wire SPLIT transports closing SOURCES bus_rig.c raw_frame.c lossy_net.c transport_kinds.c
                     LINKS held_clock dgraft::wire PkgConfig::XXHASH
-                    INCLUDES ${DGRAFT_WIRE_FOLDERS}
                     DEFINES WIRE_FORMAT_DOCUMENT="${PROJECT_SOURCE_DIR}/docs/wire-format.md"
                             RELAY_STREAM="${CMAKE_CURRENT_SOURCE_DIR}/0.7.0-relay.stream"
                             WIRESHARK_DISSECTOR="${PROJECT_SOURCE_DIR}/tools/wireshark/dgraft.lua")
@@ -30,6 +29,5 @@ if(DGRAFT_BUS)
 endif()
 
 dgraft_test_helper(seal_cost EXCLUDE_FROM_ALL LINKS harness dgraft::wire)
-target_include_directories(seal_cost PRIVATE ${DGRAFT_WIRE_FOLDERS})
 
 dgraft_long_tests(25 unit/transports)

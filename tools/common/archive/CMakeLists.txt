@@ -3,8 +3,4 @@
 add_library(dgraft_archiver STATIC archive_backup.c archive_expiry.c archive_writer.c archiver.c archiver_requests.c)
 dgraft_compile_options(dgraft_archiver)
 target_compile_definitions(dgraft_archiver PRIVATE _GNU_SOURCE)
-target_include_directories(dgraft_archiver PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}")
-dgraft_uses_private(dgraft_archiver PUBLIC restore)
-dgraft_uses_private(dgraft_archiver PRIVATE directory state)
-target_include_directories(dgraft_archiver PRIVATE "${PROJECT_SOURCE_DIR}/storage/backup") # backup_file.h
 target_link_libraries(dgraft_archiver PUBLIC kv_client dgraft_cli)

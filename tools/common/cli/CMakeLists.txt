@@ -4,9 +4,4 @@ add_library(dgraft_cli STATIC cli_amount.c cli_stub.c cli_config.c cli_descripto
     cli_text.c cli_value.c cli_wrap.c time/cli_rfc3339.c time/cli_when.c time/cli_when_fields.c)
 dgraft_compile_options(dgraft_cli)
 target_compile_definitions(dgraft_cli PRIVATE _GNU_SOURCE)
-target_include_directories(dgraft_cli PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}" "${CMAKE_CURRENT_SOURCE_DIR}/time")
-target_include_directories(dgraft_cli PUBLIC "${PROJECT_SOURCE_DIR}/storage/names" # file_names.h, for all tools
-                           "${PROJECT_SOURCE_DIR}/storage/archive")
-target_include_directories(dgraft_cli PUBLIC "${PROJECT_SOURCE_DIR}/wire/record") # remedies.h
-dgraft_uses_private(dgraft_cli PRIVATE admin)
 target_link_libraries(dgraft_cli PRIVATE dgraft::dgraft)

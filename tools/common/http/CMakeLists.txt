@@ -12,5 +12,5 @@ add_library(dgraft_http STATIC http_address.c http_node.c http_process.c http_se
     http_state.c http_watch.c)
 dgraft_compile_options(dgraft_http)
 target_compile_definitions(dgraft_http PRIVATE _GNU_SOURCE)
-target_include_directories(dgraft_http PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}" PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
+target_include_directories(dgraft_http PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
 target_link_libraries(dgraft_http PUBLIC dgraft_cluster_metrics dgraft::dgraft PRIVATE PkgConfig::DGRAFT_MICROHTTPD)

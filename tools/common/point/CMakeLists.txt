@@ -2,5 +2,4 @@
 add_library(dgraft_point STATIC point_report.c)
 dgraft_compile_options(dgraft_point)
 target_compile_definitions(dgraft_point PRIVATE _GNU_SOURCE)
-target_include_directories(dgraft_point PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}")
 target_link_libraries(dgraft_point PUBLIC dgraft::dgraft PRIVATE dgraft_cli)

@@ -4,5 +4,4 @@ add_library(dgraft_status STATIC member_view.c status_ask.c status_history.c sta
     status_round.c status_text_address.c status_text_disk.c status_text_program.c status_text_cause.c status_verdict.c status_writes.c status_view.c)
 dgraft_compile_options(dgraft_status)
 target_compile_definitions(dgraft_status PRIVATE _GNU_SOURCE)
-target_include_directories(dgraft_status PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}")
 target_link_libraries(dgraft_status PUBLIC kv_client dgraft_cli PkgConfig::DGRAFT_JANSSON)

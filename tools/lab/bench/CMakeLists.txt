@@ -19,5 +19,4 @@ add_library(dgraft_bench STATIC
     transports/bench_end.c transports/bench_transports.c transports/bench_transports_report.c ${DGRAFT_BENCH_NNG})
 dgraft_compile_options(dgraft_bench)
 target_compile_definitions(dgraft_bench PRIVATE _GNU_SOURCE)
-target_include_directories(dgraft_bench PUBLIC . cluster core processes replica storage transports)
 target_link_libraries(dgraft_bench PUBLIC dgraft::dgraft PRIVATE dgraft_cli PkgConfig::DGRAFT_JANSSON ${DGRAFT_BENCH_NNG_LINKS})

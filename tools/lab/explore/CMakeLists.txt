@@ -5,6 +5,4 @@ add_library(dgraft_explore STATIC
     explore_state.c explore_transcript.c explore_visited.c)
 dgraft_compile_options(dgraft_explore)
 target_compile_definitions(dgraft_explore PRIVATE _GNU_SOURCE)
-# The canonical form of a core is a matter of its state's layout.
-target_include_directories(dgraft_explore PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}" PRIVATE ${DGRAFT_CORE_FOLDERS})
 target_link_libraries(dgraft_explore PUBLIC dgraft::core PRIVATE dgraft_cli PkgConfig::DGRAFT_XXHASH)

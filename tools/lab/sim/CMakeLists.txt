@@ -32,15 +32,6 @@ add_library(simulator STATIC
     world/sim_machine.c world/sim_node.c world/sim_node_disk.c world/sim_program.c world/sim_snapshots.c)
 dgraft_compile_options(simulator)
 target_compile_definitions(simulator PRIVATE _GNU_SOURCE)
-# The checker reads what reached a disk with storage's own decoders of batches and slots.
-target_include_directories(simulator PUBLIC . acts archive campaign checks feed host kv life stored timers world
-                           PRIVATE ${DGRAFT_STORAGE_FOLDERS})
-# The acts "calls", "stored", "life" and "callers" host a replica in place of a node.
-dgraft_uses_private(simulator PRIVATE admin client/caller client/feed client/threads driver/private metrics state system
-                    replica replica/base replica/bootstrap replica/callers replica/calls replica/operate)
-# The act "feed" looks at what a driver keeps for its consumers, and "timers" at its log time.
-set_source_files_properties(feed/sim_feed.c timers/sim_timers_faults.c PROPERTIES
-                            INCLUDE_DIRECTORIES "${DGRAFT_NODE_FOLDERS};${DGRAFT_WIRE_FOLDERS}")
 target_link_libraries(simulator PUBLIC dgraft::testing PkgConfig::DGRAFT_XXHASH PRIVATE dgraft_archiver dgraft_cli dgraft_kv)
 add_library(dgraft::sim ALIAS simulator)
 
