@@ -2,7 +2,7 @@
 #include "client_state.h"
 #include "wire/posix/c_locale.h"
 #include "wire/posix/min_max.h"
-#include "wire/posix/tcp_address.h"
+#include "wire/transport/tcp/tcp_address.h"
 
 #include <dgraft/session_entry.h>
 #include <errno.h>

@@ -2,7 +2,7 @@
 #include "node/admin/admin_status.h"
 #include "node/driver/private/driver_private.h"
 #include "replica_top.h"
-#include "wire/posix/pair_address.h"
+#include "wire/transport/nng/pair_address.h"
 
 #include <stdlib.h>
 

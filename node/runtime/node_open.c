@@ -1,8 +1,8 @@
 /* dgraft_node_open has a file of its own, because it alone refers to the transports over nng. The linker leaves this
  * file out of a program that uses only replica.h, and that program does not load nng. */
 #include "node_loop.h"
-#include "wire/posix/nng_warning.h"
 #include "wire/posix/standard_error.h"
+#include "wire/transport/nng/nng_warning.h"
 
 static void log_to_stderr(void *context, enum dgraft_log_level level, const char *text)
 {

@@ -1,8 +1,8 @@
 /* The carriers of replica.h (carrier.h). */
 #include "carrier.h"
-#include "wire/posix/nng_warning.h"
-#include "wire/posix/pair.h"
-#include "wire/posix/tcp_address.h"
+#include "wire/transport/nng/nng_warning.h"
+#include "wire/transport/nng/pair.h"
+#include "wire/transport/tcp/tcp_address.h"
 
 #include <dgraft/replica.h>
 

@@ -1,6 +1,6 @@
 /* Spreads the datagrams of a lane over time (fragment_lane.h). */
 #include "fragment_lane.h"
-#include "wire/fragments/flow/fragment_private.h"
+#include "fragment_private.h"
 #include "wire/posix/min_max.h"
 #include "wire/posix/time_units.h"
 

@@ -4,7 +4,7 @@
 
 #include "fragment_flow.h"
 #include "fragment_format.h"
-#include "wire/fragments/flow/fragment_private.h"
+#include "fragment_private.h"
 
 #define DGRAFT_FRAGMENT_NEVER UINT64_MAX
 

@@ -1,7 +1,7 @@
 /* Tells a server's address from a name that must be looked up (client_host.h). */
 #include "client_host.h"
 
-#include "wire/posix/link_local.h"
+#include "wire/transport/udp/link_local.h"
 
 #include <dgraft/membership.h>
 #include <netdb.h>

@@ -2,7 +2,7 @@
 #include "frame_send.h"
 
 #include "wire/fragments/flow/burst.h"
-#include "wire/posix/pair_address.h"
+#include "wire/transport/nng/pair_address.h"
 
 struct frame_sent dgraft_frame_send(struct dgraft_transport *transport, struct dgraft_fragments *fragments,
                                     dgraft_time_ns now_ns, const struct dgraft_outgoing *frame,

@@ -2,7 +2,7 @@
  * because another thread may be using the transport. */
 #include "node/protocol/reply.h"
 #include "sender_parts.h"
-#include "wire/fragments/flow/fragment_private.h"
+#include "wire/fragments/fragment_private.h"
 
 #include <stdlib.h>
 #include <string.h>

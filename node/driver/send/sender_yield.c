@@ -1,6 +1,6 @@
 /* Decides which followers leave the link to the commands (sender_yield.h). */
 #include "sender_parts.h"
-#include "wire/fragments/flow/fragment_private.h"
+#include "wire/fragments/fragment_private.h"
 #include "wire/posix/min_max.h"
 
 /* A commit is late after this time. On a path that is shorter, a transfer at full speed soon recovers from an overflow

@@ -1,7 +1,7 @@
 /* Takes a member's remedy from the table, and fills in the command that it needs (status_text.h). */
 #include "status_text.h"
 #include "tools/common/cli/cli_escape.h"
-#include "wire/posix/tcp_address.h"
+#include "wire/transport/tcp/tcp_address.h"
 
 #include <dgraft/membership.h>
 #include <inttypes.h>

@@ -5,7 +5,7 @@
 #include "tools/common/cli/cli_escape.h"
 #include "tools/common/cli/cli_stub.h"
 #include "tools/common/cli/cli_value.h"
-#include "wire/posix/tcp_address.h"
+#include "wire/transport/tcp/tcp_address.h"
 
 #include <dgraft/sealing.h>
 #include <limits.h>

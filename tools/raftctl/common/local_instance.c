@@ -1,7 +1,7 @@
 #include "local_instance.h"
 #include "tools/common/cli/cli_config.h"
 #include "tools/common/cli/cli_setting.h"
-#include "wire/posix/tcp_address.h"
+#include "wire/transport/tcp/tcp_address.h"
 
 #include <dgraft/stored_state.h>
 #include <glob.h>

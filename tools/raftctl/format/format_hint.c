@@ -5,8 +5,8 @@
 #include "tools/common/cli/cli_stub.h"
 #include "tools/raftctl/common/client_options.h"
 #include "tools/raftctl/common/local_instance.h"
-#include "wire/posix/tcp_address.h"
 #include "wire/record/remedies.h"
+#include "wire/transport/tcp/tcp_address.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

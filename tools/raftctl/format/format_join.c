@@ -2,8 +2,8 @@
 
 #include "tools/common/status/member_view.h"
 #include "tools/raftctl/common/client_options.h"
-#include "wire/posix/tcp_address.h"
 #include "wire/posix/time_units.h"
+#include "wire/transport/tcp/tcp_address.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* Replaces the bus and survey transports in builds without nng (DGRAFT_BUS=OFF). */
-#include "wire/posix/nng_warning.h"
+#include "nng_warning.h"
 
 #include <dgraft/transport.h>
 

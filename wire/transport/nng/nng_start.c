@@ -7,9 +7,9 @@
 #include "nng_start.h"
 
 #include "nng_endpoints.h"
+#include "nng_warning.h"
 #include "wire/posix/library_thread.h"
 #include "wire/posix/min_max.h"
-#include "wire/posix/nng_warning.h"
 #include "wire/posix/time_units.h"
 
 #include <fcntl.h>

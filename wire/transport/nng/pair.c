@@ -1,9 +1,9 @@
 /* One transport that is nng for the members, and a UDP transport for clients (pair.h). */
-#include "wire/posix/pair.h"
+#include "pair.h"
 
+#include "pair_address.h"
 #include "wire/posix/c_locale.h"
 #include "wire/posix/clock.h"
-#include "wire/posix/pair_address.h"
 #include "wire/posix/time_units.h"
 
 #include <errno.h>

@@ -9,7 +9,7 @@
 #ifndef DGRAFT_TCP_H
 #define DGRAFT_TCP_H
 
-#include "wire/posix/tcp_address.h"
+#include "tcp_address.h"
 
 /* Opens a client's transport, which dials each address that it sends to. It knows one peer: `port_report` says SUSPECT
  * if a link there was refused or has ended unanswered, and `peer_remove` hangs up. Returns OK, NETWORK or NO_MEMORY. */

@@ -1,6 +1,6 @@
 /* Resolves "HOST:PORT" to a socket address. */
+#include "link_local.h"
 #include "udp_parts.h"
-#include "wire/posix/link_local.h"
 #include "wire/posix/min_max.h"
 
 #include <locale.h>

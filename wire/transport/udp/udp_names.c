@@ -1,10 +1,10 @@
 /* A thread that looks up the names of peers (udp_names.h). */
 #include "udp_names.h"
 
+#include "link_local.h"
 #include "udp_parts.h"
 #include "wire/posix/clock.h"
 #include "wire/posix/library_thread.h"
-#include "wire/posix/link_local.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

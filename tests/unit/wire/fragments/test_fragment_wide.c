@@ -1,6 +1,6 @@
 /* Wide lanes: more than four messages at once between a client and a member (fragment_private.h). End 0 sends. */
 #include "tests/unit/wire/lossy_net.h"
-#include "wire/fragments/flow/fragment_private.h"
+#include "wire/fragments/fragment_private.h"
 
 #include <dgraft/record.h>
 

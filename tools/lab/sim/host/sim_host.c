@@ -1,6 +1,6 @@
 /* The system and the threads of a simulated replica (sim_host.h). */
 #include "sim_host.h"
-#include "wire/posix/tcp_address.h"
+#include "wire/transport/tcp/tcp_address.h"
 
 #define INBOX_MAX           512u
 #define FIRST_ASSIGNED_PORT 40000u

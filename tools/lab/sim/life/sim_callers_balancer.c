@@ -2,7 +2,7 @@
  * (sim_callers.h). A link is a socket of its own that leads to one member. That member relays from a second socket,
  * while it runs and no partition is in the way. */
 #include "sim_callers.h"
-#include "wire/posix/tcp_address.h"
+#include "wire/transport/tcp/tcp_address.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* A follower that catches up over a transport with connections, and how a pair's halves are treated. */
 #include "node/driver/send/frame_send.h"
 #include "tests/unit/node/driver/driver_rig.h"
-#include "wire/posix/pair_address.h"
+#include "wire/transport/nng/pair_address.h"
 
 #include <criterion/criterion.h>
 
