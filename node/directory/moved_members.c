@@ -5,11 +5,11 @@
 #include "node/state/snapshot_state.h"
 #include "only_voter.h"
 #include "storage/names/file_names.h"
+#include "wire/advice/remedies.h"
 #include "wire/posix/c_locale.h"
 #include "wire/posix/draft_file.h"
 #include "wire/posix/file_errors.h"
 #include "wire/posix/write_all.h"
-#include "wire/record/remedies.h"
 
 #include <dgraft/node.h>
 #include <dgraft/record.h>

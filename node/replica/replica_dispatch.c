@@ -1,8 +1,8 @@
 /* The option `own_loop`: connects a replica's dispatcher with its node and with the program's loop (replica_top.h). */
 #include "node/runtime/node_private.h"
 #include "replica_top.h"
+#include "wire/advice/remedies.h"
 #include "wire/posix/c_locale.h"
-#include "wire/record/remedies.h"
 
 #include <errno.h>
 

@@ -10,8 +10,8 @@
 #include "storage/archive/archive_files.h"
 #include "storage/names/file_names.h"
 #include "stored_parts.h"
+#include "wire/advice/remedies.h"
 #include "wire/posix/min_max.h"
-#include "wire/record/remedies.h"
 
 #include <dgraft/advice.h>
 #include <errno.h>

@@ -3,8 +3,8 @@
 #include "node/state/snapshot_loader.h"
 #include "stored_archive.h"
 #include "stored_parts.h"
+#include "wire/advice/remedies.h"
 #include "wire/posix/time_units.h"
-#include "wire/record/remedies.h"
 
 #include <stdio.h>
 #include <string.h>

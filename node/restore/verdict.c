@@ -9,7 +9,7 @@
 #include "storage/history/history_tap.h"
 #include "stored_parts.h"
 #include "verdict_visit.h"
-#include "wire/record/remedy_table.h"
+#include "wire/advice/remedy_table.h"
 
 #include <dgraft/stored_state.h>
 #include <errno.h>

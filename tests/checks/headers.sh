@@ -18,8 +18,8 @@ alone() {
         g++ -std=c++17 "${common[@]}" "$@" -x c++ - || { echo "$header: not C++17 by itself" && status=1; }
 }
 
-[ $# -gt 0 ] || set -- "$PWD"/{core,wire/record,wire,storage,node}/include/dgraft/*.h
+[ $# -gt 0 ] || set -- "$PWD"/{core,wire,storage,node}/include/dgraft/*.h
 for header in "$@"; do
-    alone "$header" -I{core,wire/record,wire,storage,node}/include
+    alone "$header" -I{core,wire,storage,node}/include
 done
 exit $status

@@ -190,7 +190,7 @@ sed -i 's/^## When members differ$/## Divergence/' "$work/cited/docs/operations.
 expect refuse 'a manual without a heading that messages cite' $here/cited.sh "$work/cited"
 
 mkdir "$work/layout"
-cp --parents $here/layout.sh {core,wire,wire/record,storage,node}/include/dgraft/*.h "$work/layout"
+cp --parents $here/layout.sh {core,wire,storage,node}/include/dgraft/*.h "$work/layout"
 expect pass 'the public structs as they are' "$work/layout/$here/layout.sh"
 sed -i 's/^struct dgraft_applied {$/&\n    uint64_t one_more;/' "$work/layout/node/include/dgraft/driver.h"
 expect refuse 'a struct with one more field' "$work/layout/$here/layout.sh"
@@ -225,7 +225,7 @@ expect refuse 'a document without rules' $here/protocol.sh --rows "$work/rules.m
 
 # The headers alone, with one struct field in another place.
 mkdir -p "$work/api/include/dgraft"
-cp {core,wire/record,wire,storage,node}/include/dgraft/*.h "$work/api/include/dgraft"
+cp {core,wire,storage,node}/include/dgraft/*.h "$work/api/include/dgraft"
 expect pass 'headers that keep what was promised' tests/delivery/compat/lists "$work/api"
 sed -i 's/^    bool check_invariants;/    bool verbose;\n&/' "$work/api/include/dgraft/node.h"
 expect refuse 'a struct field that has moved' tests/delivery/compat/lists "$work/api"

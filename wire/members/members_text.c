@@ -1,7 +1,7 @@
 /* Parses a list of members, and computes the number of the cluster that they found. */
+#include "wire/advice/remedies.h"
 #include "wire/posix/c_locale.h"
 #include "wire/posix/min_max.h"
-#include "wire/record/remedies.h"
 
 #include <dgraft/advice.h>
 #include <dgraft/membership.h>

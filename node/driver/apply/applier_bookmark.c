@@ -13,8 +13,8 @@
  * to a later entry than the sessions. */
 #include "applier.h"
 #include "node/directory/only_voter.h"
+#include "wire/advice/remedies.h"
 #include "wire/posix/min_max.h"
-#include "wire/record/remedies.h"
 
 #include <stdio.h>
 

@@ -10,8 +10,8 @@
  * with what is on the disk, as after a crash. Other nodes may have the entries. */
 #include "health_tracker.h"
 #include "storage/room/space_rules.h"
+#include "wire/advice/remedy_table.h"
 #include "wire/posix/min_max.h"
-#include "wire/record/remedy_table.h"
 
 #include <string.h>
 

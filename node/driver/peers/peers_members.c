@@ -11,9 +11,9 @@
 #include "node/directory/moved_members.h"
 #include "node/state/sessions.h"
 #include "peers_parts.h"
+#include "wire/advice/remedies.h"
 #include "wire/posix/min_max.h"
 #include "wire/posix/without_key.h"
-#include "wire/record/remedies.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -20,8 +20,8 @@
  * instance, and reports it in every ABOUT. A source counts if it has reported the same instance as the listed
  * address. */
 #include "peers_parts.h"
+#include "wire/advice/remedies.h"
 #include "wire/posix/min_max.h"
-#include "wire/record/remedies.h"
 
 #include <string.h>
 

@@ -2,8 +2,8 @@
 #include "replica_check.h"
 
 #include "node/replica/calls/replica_call.h"
+#include "wire/advice/remedies.h"
 #include "wire/posix/c_locale.h"
-#include "wire/record/remedies.h"
 
 #include <errno.h>
 #include <stdio.h>

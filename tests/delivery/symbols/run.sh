@@ -11,7 +11,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 status=0
 
-rooms=(core wire/record wire storage node)
+rooms=(core wire storage node)
 options=()
 for room in "${rooms[@]}"; do
     options+=("-I$room/include")

@@ -4,7 +4,7 @@
 
 #include "status_judge.h"
 #include "status_line.h"
-#include "wire/record/remedy_table.h"
+#include "wire/advice/remedy_table.h"
 
 #define SURVIVOR_TEXT "`raftctl verify` on the directories that are left names the one for "
 #define RESTORE_TEXT  DGRAFT_WORDED(SURVIVOR_TEXT, restore, "", SURVIVOR_TEXT "`raftctl restore`")

@@ -3,8 +3,8 @@
 
 #include "storage/archive/archive_files.h"
 #include "tools/raftctl/common/finding_report.h"
+#include "wire/advice/remedies.h"
 #include "wire/posix/min_max.h"
-#include "wire/record/remedies.h"
 
 #include <dgraft/program.h>
 #include <inttypes.h>

@@ -1,7 +1,7 @@
 /* Sets options of sockets, reads their addresses, and replaces the socket if the host has lost its address. */
 #include "udp_parts.h"
+#include "wire/advice/remedies.h"
 #include "wire/posix/c_locale.h"
-#include "wire/record/remedies.h"
 
 #include <dgraft/advice.h>
 #include <errno.h>
