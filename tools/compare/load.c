@@ -1,8 +1,8 @@
 /* Runs the orders of tools/compare/run, and measures them (load.h). */
 #include "load.h"
 
-#include "tools/lab/bench/processes/bench_histogram.h"
-#include "tools/lab/bench/processes/bench_sizes.h"
+#include "tools/raftctl/bench/processes/bench_histogram.h"
+#include "tools/raftctl/bench/processes/bench_sizes.h"
 #include "wire/posix/clock.h"
 
 #include <semaphore.h>

@@ -10,6 +10,8 @@ function(raftctl_folder name)
     target_link_libraries(raftctl PRIVATE raftctl_${name})
 endfunction()
 
+add_subdirectory(bench)
+
 # raftctl.c has the table of commands. Each command begins in a file command_NAME.c.
 add_executable(raftctl raftctl.c raftctl_hint.c)
 dgraft_compile_options(raftctl)

@@ -6,9 +6,9 @@
 #include "tools/common/cli/cli_parse.h"
 #include "tools/common/cli/cli_standard.h"
 #include "tools/common/cli/cli_value.h"
-#include "tools/lab/bench/bench_command.h"
 #include "tools/lab/explore/explore_command.h"
 #include "tools/lab/sim/campaign/sim_command.h"
+#include "tools/raftctl/bench/bench_command.h"
 #include "tools/raftctl/common/commands.h"
 
 #include <argp.h>

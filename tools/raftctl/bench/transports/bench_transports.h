@@ -4,7 +4,7 @@
 #define BENCH_TRANSPORTS_H
 
 #include "bench_end.h"
-#include "tools/lab/bench/cluster/bench_report.h"
+#include "tools/raftctl/bench/cluster/bench_report.h"
 
 struct bench_transport_row {
     enum bench_transport kind;

@@ -3,7 +3,7 @@
 #ifndef BENCH_FLOOR_H
 #define BENCH_FLOOR_H
 
-#include "tools/lab/bench/processes/bench_child.h"
+#include "tools/raftctl/bench/processes/bench_child.h"
 
 #include <dgraft/frame.h>
 #include <netinet/in.h>

@@ -1,4 +1,4 @@
-#include "tools/lab/bench/processes/bench_histogram.h"
+#include "tools/raftctl/bench/processes/bench_histogram.h"
 
 #include <criterion/criterion.h>
 #include <math.h>

@@ -1,7 +1,7 @@
 /* Measures a failover as a caller of replica.h sees it (bench_replica.h). Each measurement has a new cluster: a
  * follower submits commands, the leader fails, and the follower submits one more. */
 #include "bench_replica.h"
-#include "tools/lab/bench/cluster/bench_cluster.h"
+#include "tools/raftctl/bench/cluster/bench_cluster.h"
 
 #include <sys/wait.h>
 

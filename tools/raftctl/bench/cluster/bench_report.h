@@ -2,8 +2,8 @@
 #ifndef BENCH_REPORT_H
 #define BENCH_REPORT_H
 
-#include "tools/lab/bench/bench.h"
-#include "tools/lab/bench/core/bench_core.h"
+#include "tools/raftctl/bench/bench.h"
+#include "tools/raftctl/bench/core/bench_core.h"
 
 #include <stdbool.h>
 

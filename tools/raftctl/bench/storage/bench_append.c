@@ -2,8 +2,8 @@
 #include "bench_storage.h"
 
 #include "bench_records.h"
-#include "tools/lab/bench/cluster/bench_cluster.h"
-#include "tools/lab/bench/processes/bench_histogram.h"
+#include "tools/raftctl/bench/cluster/bench_cluster.h"
+#include "tools/raftctl/bench/processes/bench_histogram.h"
 #include "wire/posix/time_units.h"
 
 #include <errno.h>

@@ -5,12 +5,12 @@
 #include "bench_arguments.h"
 #include "tools/common/cli/cli_escape.h"
 #include "tools/common/cli/cli_standard.h"
-#include "tools/lab/bench/cluster/bench_cluster.h"
-#include "tools/lab/bench/cluster/bench_report.h"
-#include "tools/lab/bench/cluster/bench_sustained.h"
-#include "tools/lab/bench/replica/bench_replica.h"
-#include "tools/lab/bench/storage/bench_storage_report.h"
-#include "tools/lab/bench/transports/bench_transports.h"
+#include "tools/raftctl/bench/cluster/bench_cluster.h"
+#include "tools/raftctl/bench/cluster/bench_report.h"
+#include "tools/raftctl/bench/cluster/bench_sustained.h"
+#include "tools/raftctl/bench/replica/bench_replica.h"
+#include "tools/raftctl/bench/storage/bench_storage_report.h"
+#include "tools/raftctl/bench/transports/bench_transports.h"
 #include "wire/posix/min_max.h"
 
 #include <errno.h>

@@ -2,8 +2,8 @@
 #ifndef BENCH_CLUSTER_H
 #define BENCH_CLUSTER_H
 
-#include "tools/lab/bench/processes/bench_cpu.h"
-#include "tools/lab/bench/processes/bench_process.h"
+#include "tools/raftctl/bench/processes/bench_cpu.h"
+#include "tools/raftctl/bench/processes/bench_process.h"
 
 #include <signal.h>
 #include <stdbool.h>

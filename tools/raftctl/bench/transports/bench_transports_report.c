@@ -1,7 +1,7 @@
 /* Prints the results of `raftctl bench --carriers`. */
 #include "bench_transports.h"
 
-#include "tools/lab/bench/cluster/bench_report.h"
+#include "tools/raftctl/bench/cluster/bench_report.h"
 
 #include <jansson.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* Measures the core alone, with three cores in one thread (bench_core.h). */
 #include "bench_core.h"
 
-#include "tools/lab/bench/bench.h"
+#include "tools/raftctl/bench/bench.h"
 #include "wire/posix/clock.h"
 #include "wire/posix/min_max.h"
 #include "wire/posix/time_units.h"

@@ -1,6 +1,6 @@
 /* The steady load of `raftctl bench`, with a simulated clock and a replica whose calls take a fixed time. The linker
  * wraps the functions below, so nothing here depends on the machine's speed. */
-#include "tools/lab/bench/processes/bench_child.h"
+#include "tools/raftctl/bench/processes/bench_child.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/replica.h>

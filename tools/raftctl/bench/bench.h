@@ -2,7 +2,7 @@
 #ifndef BENCH_H
 #define BENCH_H
 
-#include "tools/lab/bench/processes/bench_sizes.h"
+#include "tools/raftctl/bench/processes/bench_sizes.h"
 #include "wire/posix/time_units.h"
 
 #include <dgraft/storage.h>

@@ -2,7 +2,7 @@
  * writes and syncs. */
 #include "bench_floor.h"
 
-#include "tools/lab/bench/processes/bench_meter.h"
+#include "tools/raftctl/bench/processes/bench_meter.h"
 #include "wire/posix/min_max.h"
 
 #include <assert.h>

@@ -1,7 +1,7 @@
 /* Starts, loads and ends the processes of a measurement (bench_cluster.h). */
 #include "bench_cluster.h"
 
-#include "tools/lab/bench/processes/bench_child.h"
+#include "tools/raftctl/bench/processes/bench_child.h"
 #include "wire/posix/min_max.h"
 #include "wire/posix/time_units.h"
 

@@ -2,7 +2,7 @@
  * so that it reuses segments and makes snapshots as a running program does. */
 #include "bench_replica.h"
 
-#include "tools/lab/bench/cluster/bench_cluster.h"
+#include "tools/raftctl/bench/cluster/bench_cluster.h"
 
 #include <stdio.h>
 

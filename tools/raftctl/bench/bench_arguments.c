@@ -4,9 +4,9 @@
 #include "bench_command.h"
 #include "tools/common/cli/cli_parse.h"
 #include "tools/common/cli/cli_value.h"
-#include "tools/lab/bench/cluster/bench_floor.h"
-#include "tools/lab/bench/cluster/bench_report.h"
-#include "tools/lab/bench/replica/bench_replica.h"
+#include "tools/raftctl/bench/cluster/bench_floor.h"
+#include "tools/raftctl/bench/cluster/bench_report.h"
+#include "tools/raftctl/bench/replica/bench_replica.h"
 #include "wire/posix/time_units.h"
 
 #include <argp.h>

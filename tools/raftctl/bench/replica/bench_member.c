@@ -1,6 +1,6 @@
 /* A measured member on replica.h, whose state is a counter. It makes the load in its own process, as leader or as
  * follower. A call's latency lasts until its callback, or until the blocking call returns. */
-#include "tools/lab/bench/processes/bench_child.h"
+#include "tools/raftctl/bench/processes/bench_child.h"
 
 #include <dgraft/replica.h>
 #include <dgraft/sealing.h>

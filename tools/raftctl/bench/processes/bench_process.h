@@ -3,7 +3,7 @@
 #ifndef BENCH_PROCESS_H
 #define BENCH_PROCESS_H
 
-#include "tools/lab/bench/bench.h"
+#include "tools/raftctl/bench/bench.h"
 
 #include <stdbool.h>
 #include <sys/types.h>

@@ -3,7 +3,7 @@
 #define BENCH_STORAGE_REPORT_H
 
 #include "bench_storage.h"
-#include "tools/lab/bench/cluster/bench_report.h"
+#include "tools/raftctl/bench/cluster/bench_report.h"
 
 struct bench_append_row {
     struct bench_append_point point;

@@ -2,8 +2,8 @@
 #ifndef BENCH_REPLICA_H
 #define BENCH_REPLICA_H
 
-#include "tools/lab/bench/cluster/bench_report.h"
-#include "tools/lab/bench/processes/bench_cpu.h"
+#include "tools/raftctl/bench/cluster/bench_report.h"
+#include "tools/raftctl/bench/processes/bench_cpu.h"
 
 #include <signal.h>
 

@@ -2,7 +2,7 @@
 #include "bench_child.h"
 
 #include "tools/common/cli/cli_number.h"
-#include "tools/lab/bench/bench_command.h"
+#include "tools/raftctl/bench/bench_command.h"
 #include "wire/posix/clock.h"
 
 #include <errno.h>

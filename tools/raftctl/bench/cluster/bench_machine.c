@@ -1,7 +1,7 @@
 /* A state machine that only reads the clock, with snapshots of any size (bench_machine.h). */
 #include "bench_machine.h"
 
-#include "tools/lab/bench/bench.h"
+#include "tools/raftctl/bench/bench.h"
 #include "wire/posix/min_max.h"
 
 #define PIECE_BYTES (256u * 1024)

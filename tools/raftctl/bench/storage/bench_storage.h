@@ -3,7 +3,7 @@
 #ifndef BENCH_STORAGE_H
 #define BENCH_STORAGE_H
 
-#include "tools/lab/bench/bench.h"
+#include "tools/raftctl/bench/bench.h"
 
 /* One row of the first table. */
 struct bench_append_point {

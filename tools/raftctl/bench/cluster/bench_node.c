@@ -5,8 +5,8 @@
  * once for each batch. The answers follow at once on the same thread, and propose again. */
 #include "bench_hold.h"
 #include "bench_machine.h"
-#include "tools/lab/bench/processes/bench_child.h"
-#include "tools/lab/bench/processes/bench_meter.h"
+#include "tools/raftctl/bench/processes/bench_child.h"
+#include "tools/raftctl/bench/processes/bench_meter.h"
 #include "wire/posix/clock.h"
 
 #include <dgraft/node.h>
