@@ -16,7 +16,7 @@ add_subdirectory(bench)
 add_executable(raftctl raftctl.c raftctl_hint.c)
 dgraft_compile_options(raftctl)
 target_compile_definitions(raftctl PRIVATE _GNU_SOURCE)
-target_link_libraries(raftctl PRIVATE dgraft_bench dgraft_explore dgraft::sim)
+target_link_libraries(raftctl PRIVATE dgraft_bench)
 
 raftctl_folder(input LINKS dgraft_cli dgraft::dgraft PkgConfig::DGRAFT_ARCHIVE PkgConfig::DGRAFT_ZLIB
     SOURCES input_files.c input_store.c input_stream.c input_unpack.c)

@@ -6,8 +6,6 @@
 #include "tools/common/cli/cli_parse.h"
 #include "tools/common/cli/cli_standard.h"
 #include "tools/common/cli/cli_value.h"
-#include "tools/lab/explore/explore_command.h"
-#include "tools/lab/sim/campaign/sim_command.h"
 #include "tools/raftctl/bench/bench_command.h"
 #include "tools/raftctl/common/commands.h"
 
@@ -92,11 +90,8 @@ static const struct command commands[] = {
     {"replay", "replay a flight record, and report the first difference", command_replay, &command_replay_argp, PRINTS,
      DEVELOPERS},
     {"decode", "print the datagrams of a packet capture", command_decode, &command_decode_argp, PRINTS, DEVELOPERS},
-    {"sim", "run simulated clusters, and check every rule", command_sim, &command_sim_argp, RESULTS, DEVELOPERS},
     {"bench", "measure throughput and latency on this machine", command_bench, &command_bench_argp, RESULTS,
      DEVELOPERS},
-    {"explore", "try every run of a small cluster, and check every rule", command_explore, &command_explore_argp,
-     RESULTS, DEVELOPERS},
     {"bench-node", NULL, command_bench_node, NULL, RESULTS, DEVELOPERS},
 };
 

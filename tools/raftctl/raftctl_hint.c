@@ -35,6 +35,8 @@ static const struct {
     {"`member demote`", {"demote"}},
     {"`member move`", {"move"}},
     {"`key new`", {"keygen"}},
+    {"the tests' program dgraft_sim", {"sim"}},
+    {"the tests' program dgraft_explore", {"explore"}},
     {"`--version`", {"version"}},
 };
 

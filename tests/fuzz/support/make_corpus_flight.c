@@ -1,5 +1,5 @@
 /* make_corpus_flight RECORD BLOCK OUT: seeds for fuzz_flight from block BLOCK of the flight record of a node (one that
- * `raftctl sim --record` keeps): OUT-records has the bodies of its records, up to 4,000 bytes of them, for the fuzzer
+ * `dgraft_sim --record` keeps): OUT-records has the bodies of its records, up to 4,000 bytes of them, for the fuzzer
  * to frame anew; OUT-image the state that a core of the fuzzer comes to by the first half of them, and then the rest.
  *
  * make_corpus_flight --kinds OUT: one event of every kind and type of message, with small numbers.

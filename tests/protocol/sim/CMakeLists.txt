@@ -18,6 +18,8 @@ dgraft_add_test(sim/timers TIER ci KIND sim COMMAND dgraft_sim --seeds 15 --acts
 dgraft_add_test(sim/callers TIER ci KIND sim COMMAND dgraft_sim --seeds 60 --slice --acts callers)
 dgraft_add_test(sim/callers_late_answer TIER ci KIND sim COMMAND dgraft_sim --seed 75 --slice --acts callers)
 dgraft_add_test(sim/callers_retries TIER ci KIND sim COMMAND dgraft_sim --seed 210 --slice --acts callers)
+dgraft_add_test(sim/command_lines TIER ci KIND sim
+    COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/command_lines" $<TARGET_FILE:dgraft_sim> $<TARGET_FILE:dgraft_explore>)
 dgraft_add_test(sim/seeds TIER search KIND searches LABELS searches
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/replay_seeds" $<TARGET_FILE:dgraft_sim>
             "${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt")

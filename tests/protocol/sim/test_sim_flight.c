@@ -147,7 +147,7 @@ Test(sim_flight, a_failing_seed_leaves_its_line_and_a_record_of_each_node, .init
                    "\nflight records: %s/seed-17-of-3/n*.flight; of node 1: raftctl replay %s/seed-17-of-3/n1.flight\n",
                    room, room);
     cr_assert(strstr(text, wanted) != NULL, "%s", text);
-    cr_assert(strstr(text, "\nreplay: raftctl sim --seed 17 --steps 2000 --nodes 3 --bare --trace\n") != NULL, "%s",
+    cr_assert(strstr(text, "\nreplay: dgraft_sim --seed 17 --steps 2000 --nodes 3 --bare --trace\n") != NULL, "%s",
               text);
     (void)snprintf(wanted, sizeof wanted, "%s/seed-17-of-3", room);
     for (uint32_t node = 1; node <= 3; node++) {

@@ -40,14 +40,13 @@ for hint in 'export:list --json' 'import:load --json' 'SET:put'; do
     says err "mean .${hint#*:}"
 done
 
-for option in 'get --timeout' 'sim --seconds' 'bench --seconds' 'bench --minutes' 'log --seconds' 'inspect --seconds' \
+for option in 'get --timeout' 'bench --seconds' 'bench --minutes' 'log --seconds' 'inspect --seconds' \
     'log --decoder-timeout'; do
     for duration in 2 1500000001ns 1500001us 1500ms 1.5s 90min 2h 1d 0.1w; do
         # shellcheck disable=SC2086 # the same
         expect 0 "$raftctl" $option $duration --usage
     done
 done
-expect 0 "$raftctl" sim --seconds 100ms --nodes 1 --slice
 
 export DGRAFT_SERVERS
 DGRAFT_SERVERS=$(at 1)

@@ -46,9 +46,6 @@ raftctl() {
     serve\ * | archive\ *) serve_briefly raftctl "$@" ;;
     watch\ *) stop_signal=KILL serve_briefly raftctl "$@" ;; # it does not catch SIGTERM
     member\ add) { [ "$3" = --help ] || { pids[${3%%=*}]=$! && ready "${3%%=*}"; }; } && operate "$@" ;;
-    sim\ --seed) command raftctl "$@" --steps 200 ;;
-    sim\ *) command raftctl "$@" --seeds 1 --nodes 1 --slice ;;
-    explore\ *) command raftctl "$@" --states 100 ;;
     bench\ * | submit\ * | query\ *) command raftctl "$@" --usage ;;
     *) operate "$@" ;;
     esac
@@ -76,7 +73,7 @@ for name in $(raftctl --help | sed -n 's/^  \([a-z][a-z]*\) .*/\1/p' | grep -vx 
         paste_examples raftctl "$name" "$subcommand"
     done
 done
-[ "$name" = explore ] || die "the last command was $name"
+[ "$name" = bench ] || die "the last command was $name"
 
 # One example replaces the disk of node 3.
 stop 3

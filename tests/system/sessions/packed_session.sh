@@ -105,7 +105,7 @@ TMPDIR=$PWD/missing expect 1 "$raftctl" inspect nightly.gz
 says out 'set TMPDIR'
 
 odd=$'\e[2J\a\r\xc2\x9b\x9b'
-for command in inspect list decode replay sim bench "$raftd"; do
+for command in inspect list decode replay bench "$raftd"; do
     for argument in "--$odd" "-$odd" "--help=$odd"; do
         if [ "$command" = "$raftd" ]; then
             expect 2 "$raftd" "$argument"

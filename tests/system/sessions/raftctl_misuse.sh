@@ -112,9 +112,8 @@ expect 2 'wants --print actions' "$raftctl" replay --from 5 a
 expect 2 'which file' "$raftctl" decode
 expect 2 'one file' "$raftctl" decode a b
 expect 1 'No such file' "$raftctl" decode nowhere
-expect 2 'for one seed' "$raftctl" sim --steps 5
-expect 2 'unknown argument' "$raftctl" sim 5
-expect 2 'wants a number' "$raftctl" sim --seed x
+expect 2 'dgraft_sim' "$raftctl" sim --seed 5
+expect 2 'dgraft_explore' "$raftctl" explore --states 5
 
 # Whatever commands there are: without their arguments, and with an option that none has.
 export DGRAFT_SERVERS=''
@@ -169,7 +168,6 @@ expect 2 'less than half' "$raftd" a --election-timeout 1s --heartbeat 0.5s
 expect 2 'did you mean .--election-timeout.?$' "$raftd" a --timeout 1s
 expect 2 'did you mean .survey' "$raftd" a --carrier servey
 expect 2 'seconds or a duration.*unit is unknown' "$raftctl" status --timeout 5x
-expect 2 'GiB or a size.*whole number of MiB' "$raftctl" explore --memory 100k
 expect 2 'minutes or a duration.*too little' "$raftctl" bench --minutes 30ms
 expect 2 'up to 64000 bytes' "$raftctl" bench --carriers --bytes 1k,64k
 expect 2 'down needs --replica' "$raftctl" bench --down
@@ -180,8 +178,6 @@ expect 2 'together at their largest' "$raftctl" bench --replica --bytes 256k --s
 for mode in --core --storage --failover; do
     expect 2 'leave out --spread' "$raftctl" bench "$mode" --spread 50
 done
-expect 2 '--crashes wants a number' "$raftctl" explore --crashes 1s
-expect 2 'that is a size' "$raftctl" sim --seconds 1G
 expect 2 'did you mean .--json' "$raftctl" inspect -json .
 expect 2 'did you mean .delete' "$raftctl" log . --kind PUT,delet
 expect 2 'did you mean .remove' "$raftctl" member remvoe 1 --servers 127.0.0.1:1

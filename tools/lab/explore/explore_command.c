@@ -1,6 +1,4 @@
-/* raftctl explore: tries every execution of a small cluster, up to given bounds. */
-#include "explore_command.h"
-
+/* dgraft_explore: tries every execution of a small cluster, up to given bounds. */
 #include "explore.h"
 #include "tools/common/cli/cli_escape.h"
 #include "tools/common/cli/cli_parse.h"
@@ -46,8 +44,8 @@ static const char doc[] =
     "\vIf a rule is broken, the shortest run that breaks it is printed. Exit code: 0 all rules hold, 1 a rule is "
     "broken, 2 misuse.\n\n"
     "Examples:\n"
-    "  raftctl explore --states 2000000\n"
-    "  raftctl explore --states 100000000 --memory 20G";
+    "  dgraft_explore --states 2000000\n"
+    "  dgraft_explore --states 100000000 --memory 20G";
 
 static const struct argp_option options[] = {
     {"nodes", KEY_NODES, "N", 0, "Nodes, 1 to 5 (3)", 0},
@@ -215,7 +213,7 @@ static void print_table(const struct explore_options *asked, const struct explor
 /* Prints the command that repeats the search, which has no randomness. */
 static void print_again(const struct explore_options *asked)
 {
-    (void)printf("again: raftctl explore --nodes %u", asked->nodes);
+    (void)printf("again: dgraft_explore --nodes %u", asked->nodes);
     if (asked->initial_members != 0) {
         (void)printf(" --founders %u", asked->initial_members);
     }
@@ -229,21 +227,20 @@ static void print_again(const struct explore_options *asked)
                  asked->names_matter ? " --names-matter" : "");
 }
 
-const struct argp command_explore_argp = {.options = options, .parser = parse, .doc = doc};
-
-int command_explore(int argc, char **argv)
+int main(int argc, char **argv)
 {
+    static const struct argp argp = {.options = options, .parser = parse, .doc = doc};
     struct arguments arguments = {.quiet = false};
     struct explore *explore = calloc(1, sizeof *explore);
     struct explore_result result;
     int code = EXIT_SUCCESS;
     if (explore == NULL) {
-        (void)fputs("raftctl explore: out of memory\n", stderr);
+        (void)fputs("dgraft_explore: out of memory\n", stderr);
         return EXIT_FAILURE;
     }
 
     explore_options_defaults(&arguments.options);
-    cli_parse(&command_explore_argp, argc, argv, &arguments);
+    cli_parse(&argp, argc, argv, &arguments);
     arguments.options.progress = arguments.quiet ? NULL : stderr;
     explore_open(explore, &arguments.options);
     explore_run(explore, &result);
@@ -256,7 +253,7 @@ int command_explore(int argc, char **argv)
 
     print_table(&arguments.options, &result);
     if (arguments.expect != 0 && arguments.expect != result.states) {
-        (void)fprintf(stderr, "raftctl explore: %llu states were expected, there are %llu\n",
+        (void)fprintf(stderr, "dgraft_explore: %llu states were expected, there are %llu\n",
                       (unsigned long long)arguments.expect, (unsigned long long)result.states);
         code = EXIT_FAILURE;
     }

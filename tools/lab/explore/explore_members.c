@@ -20,7 +20,7 @@ static uint32_t content_of(struct explore_nodes *nodes, const struct explore_mem
 {
     const uint32_t number = explore_pool_put(&nodes->members, members, sizeof *members);
     if (number + EXPLORE_CONTENT_MEMBERS >= 1u << EXPLORE_CONTENT_BITS) {
-        (void)fputs("raftctl explore: there are more memberships than entries can name\n", stderr);
+        (void)fputs("dgraft_explore: there are more memberships than entries can name\n", stderr);
         exit(EXIT_FAILURE);
     }
     return number == 0 ? EXPLORE_CONTENT_INITIAL : EXPLORE_CONTENT_MEMBERS + number;

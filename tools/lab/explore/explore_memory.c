@@ -13,7 +13,7 @@ void *explore_memory_grow(struct explore_memory *memory, void *old, uint64_t cou
     uint8_t *larger =
         count == 0 ? calloc(dgraft_size_or_max(wanted), size) : realloc(old, dgraft_size_or_max(wanted * size));
     if (larger == NULL) {
-        (void)fprintf(stderr, "raftctl explore: the system has no more memory than %llu MiB\n",
+        (void)fprintf(stderr, "dgraft_explore: the system has no more memory than %llu MiB\n",
                       (unsigned long long)(memory->used_bytes >> 20));
         exit(EXIT_FAILURE);
     }

@@ -41,7 +41,7 @@ static void form(struct explore_nodes *nodes, dgraft_node_id id)
                         id <= nodes->cluster.initial_members ? EXPLORE_ORIGIN_INITIAL : EXPLORE_ORIGIN_JOINS, 1);
     struct explore_effects effects = {.sent_count = 0};
     if (!explore_host_start(nodes, &(struct explore_start){.self = id}, &effects) || effects.sent_count > 0) {
-        (void)fprintf(stderr, "raftctl explore: no node starts: %s\n", nodes->finding);
+        (void)fprintf(stderr, "dgraft_explore: no node starts: %s\n", nodes->finding);
         exit(EXIT_FAILURE);
     }
     explore_canon(explore_node_core(nodes->node));

@@ -1,4 +1,4 @@
-# The simulator: a library, so that tests and `raftctl sim` can run it; and that command alone.
+# The simulator: a library, so that tests can run it, and the program dgraft_sim.
 add_library(simulator STATIC
     sim_run.c
     acts/sim_acts.c acts/sim_calls.c acts/sim_calls_healed.c acts/sim_calls_operate.c acts/sim_calls_steady.c
@@ -8,7 +8,7 @@ add_library(simulator STATIC
     acts/sim_operator.c acts/sim_ports.c acts/sim_recreate.c acts/sim_replica.c acts/sim_rot.c acts/sim_sessions.c
     acts/sim_short.c acts/sim_skew.c acts/sim_stage.c acts/sim_steady.c acts/sim_transfers.c acts/sim_versions.c
     archive/sim_archive.c archive/sim_archive_check.c
-    campaign/sim_campaign.c campaign/sim_command.c campaign/sim_counts.c campaign/sim_plan.c campaign/sim_replay.c
+    campaign/sim_campaign.c campaign/sim_counts.c campaign/sim_plan.c campaign/sim_replay.c
     campaign/sim_trace.c
     checks/sim_causes.c checks/sim_check.c checks/sim_check_disk.c checks/sim_check_sessions.c
     checks/sim_check_snapshot.c checks/sim_check_versions.c checks/sim_check_wire.c checks/sim_health.c
@@ -35,7 +35,7 @@ target_compile_definitions(simulator PRIVATE _GNU_SOURCE)
 target_link_libraries(simulator PUBLIC dgraft::testing PkgConfig::DGRAFT_XXHASH PRIVATE dgraft_archiver dgraft_cli dgraft_kv)
 add_library(dgraft::sim ALIAS simulator)
 
-add_executable(dgraft_sim main.c)
+add_executable(dgraft_sim campaign/sim_command.c)
 dgraft_compile_options(dgraft_sim)
 target_compile_definitions(dgraft_sim PRIVATE _GNU_SOURCE)
-target_link_libraries(dgraft_sim PRIVATE dgraft::sim)
+target_link_libraries(dgraft_sim PRIVATE dgraft::sim dgraft_cli)

@@ -216,7 +216,7 @@ int sim_campaign(const struct sim_campaign *wanted)
     struct worker *workers =
         mmap(NULL, JOBS_MAX * sizeof *workers, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (workers == MAP_FAILED) {
-        fputs("raftctl sim: out of memory\n", stderr);
+        fputs("dgraft_sim: out of memory\n", stderr);
         return 1;
     }
 

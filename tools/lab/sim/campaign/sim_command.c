@@ -1,5 +1,4 @@
-/* raftctl sim: simulates whole clusters in one process, each from a seed. */
-#include "sim_command.h"
+/* dgraft_sim: simulates whole clusters in one process, each from a seed. */
 #include "sim_campaign.h"
 #include "tools/common/cli/cli_parse.h"
 #include "tools/common/cli/cli_value.h"
@@ -22,11 +21,11 @@ static const char doc[] =
     "new directory under --flights.\n"
     "Exit code: 0 no finding, 1 a finding, or some kind of fault never occurred, 2 misuse.\n\n"
     "Examples:\n"
-    "  raftctl sim --seconds 1m --jobs 2\n"
+    "  dgraft_sim --seconds 1m --jobs 2\n"
     "  # One seed, with every event printed:\n"
-    "  raftctl sim --seed 17 --trace\n"
+    "  dgraft_sim --seed 17 --trace\n"
     "  # One seed, with a flight record of each node:\n"
-    "  raftctl sim --seed 17 --record";
+    "  dgraft_sim --seed 17 --record";
 
 static const struct argp_option options[] = {
     {"seed", 's', "S", 0, "Run only this seed", 0},
@@ -125,13 +124,12 @@ static error_t parse(int key, char *argument, struct argp_state *state)
     }
 }
 
-const struct argp command_sim_argp = {.options = options, .parser = parse, .doc = doc};
-
-int command_sim(int argc, char **argv)
+int main(int argc, char **argv)
 {
+    static const struct argp argp = {.options = options, .parser = parse, .doc = doc};
     struct arguments arguments = {.campaign = {.from = 1, .flights = FLIGHTS}, .replay = {.flights = FLIGHTS}};
 
-    cli_parse(&command_sim_argp, argc, argv, &arguments);
+    cli_parse(&argp, argc, argv, &arguments);
     if (arguments.one) {
         arguments.replay.manner = arguments.campaign.manner;
         arguments.replay.nodes = arguments.campaign.size_count > 0 ? arguments.campaign.sizes[0] : 0;

@@ -43,11 +43,11 @@ static bool make_directory(const struct sim_replay *replay, char path[SIM_PATH_B
     const int length = snprintf(path, SIM_PATH_BYTES, "%s/seed-%llu-of-%u", replay->flights,
                                 (unsigned long long)replay->seed, replay->nodes);
     if (length < 0 || (size_t)length >= SIM_PATH_BYTES - sizeof "/n99.flight") {
-        fprintf(stderr, "raftctl sim: --flights is too long\n");
+        fprintf(stderr, "dgraft_sim: --flights is too long\n");
         return false;
     }
     if ((mkdir(replay->flights, 0750) != 0 && errno != EEXIST) || (mkdir(path, 0750) != 0 && errno != EEXIST)) {
-        fprintf(stderr, "raftctl sim: no directory can be made at %s: %s\n", path, strerror(errno));
+        fprintf(stderr, "dgraft_sim: no directory can be made at %s: %s\n", path, strerror(errno));
         return false;
     }
     return true;
@@ -99,7 +99,7 @@ void sim_report(const struct sim_replay *replay)
         print_records(path);
     }
 
-    printf("replay: raftctl sim --seed %llu", (unsigned long long)replay->seed);
+    printf("replay: dgraft_sim --seed %llu", (unsigned long long)replay->seed);
     if (replay->steps != 0) {
         printf(" --steps %llu", (unsigned long long)replay->steps);
     }
@@ -156,7 +156,7 @@ int sim_replay(const struct sim_replay *replay)
     int status = 0;
 
     if (steps == MAP_FAILED) {
-        fputs("raftctl sim: out of memory\n", stderr);
+        fputs("dgraft_sim: out of memory\n", stderr);
         return 1;
     }
 
@@ -168,7 +168,7 @@ int sim_replay(const struct sim_replay *replay)
         _exit(code);
     }
     if (pid < 0 || waitpid(pid, &status, 0) != pid) {
-        fputs("raftctl sim: no process can be made\n", stderr);
+        fputs("dgraft_sim: no process can be made\n", stderr);
         return 1;
     }
 
