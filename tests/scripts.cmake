@@ -49,7 +49,7 @@ endif()
 dgraft_add_script(compat ci 200 tests/delivery/compat/run --build ${build}
     NEEDS ${installed} PROPERTIES PROCESSORS 2 TIMEOUT ${DGRAFT_LONG_HANG_SECONDS})
 
-dgraft_add_script(campaign search 300 ${with_seed} tests/protocol/sim/campaign $<TARGET_FILE:dgraft_sim>)
+dgraft_add_script(campaign search 300 ${with_seed} tests/protocol/sim/run_campaign $<TARGET_FILE:dgraft_sim>)
 dgraft_add_script(explore search 200 tests/protocol/explore/run $<TARGET_FILE:dgraft_explore>)
 dgraft_add_script(mutants/drawn search 100 tests/mutants/drawn NEEDS dgraft_sim)
 
