@@ -12,7 +12,7 @@ from pathlib import Path
 
 TOP = Path(__file__).resolve().parents[3]
 COMPILER = 'arm-linux-gnueabihf-gcc'
-SHIPPED = re.compile(r'(core|wire|storage|node|tools(?!/lab/sqlsim))/(?!.*_avx2\.c)')
+SHIPPED = re.compile(r'(core|wire|storage|node|tools)/(?!.*_avx2\.c)')
 USES_TIME = re.compile(r'\b(time_t|timespec|timeval|tv_sec)\b')
 
 

@@ -1,3 +1,45 @@
+# The simulator: a library, so that tests can run it, and the program dgraft_sim.
+add_library(simulator STATIC
+    sim_run.c
+    acts/sim_acts.c acts/sim_calls.c acts/sim_calls_healed.c acts/sim_calls_operate.c acts/sim_calls_steady.c
+    acts/sim_churn.c acts/sim_client_queue.c
+    acts/sim_clients.c acts/sim_compare.c acts/sim_copies.c acts/sim_crowd.c acts/sim_durable.c acts/sim_faults.c
+    acts/sim_forward.c acts/sim_lag.c acts/sim_leaders.c acts/sim_leave.c acts/sim_loss.c acts/sim_nat.c
+    acts/sim_operator.c acts/sim_ports.c acts/sim_recreate.c acts/sim_replica.c acts/sim_rot.c acts/sim_sessions.c
+    acts/sim_short.c acts/sim_skew.c acts/sim_stage.c acts/sim_steady.c acts/sim_transfers.c acts/sim_versions.c
+    archive/sim_archive.c archive/sim_archive_check.c
+    campaign/sim_campaign.c campaign/sim_counts.c campaign/sim_plan.c campaign/sim_replay.c
+    campaign/sim_trace.c
+    checks/sim_causes.c checks/sim_check.c checks/sim_check_disk.c checks/sim_check_sessions.c
+    checks/sim_check_snapshot.c checks/sim_check_versions.c checks/sim_check_wire.c checks/sim_health.c
+    checks/sim_linear.c checks/sim_members.c checks/sim_tree.c
+    feed/sim_feed.c feed/sim_feed_check.c feed/sim_feed_consumers.c
+    host/sim_host.c
+    kv/sim_kv.c kv/sim_kv_check.c kv/sim_kv_clients.c kv/sim_kv_nodes.c kv/sim_kv_operator.c kv/sim_kv_steady.c
+    kv/sim_kv_watch.c kv/sim_kv_world.c
+    life/sim_callers.c life/sim_callers_balancer.c life/sim_callers_busy.c life/sim_callers_clients.c
+    life/sim_callers_overload.c life/sim_callers_program.c life/sim_callers_queue.c
+    life/sim_callers_recovery.c life/sim_callers_steady.c life/sim_callers_waiting.c
+    life/sim_life.c life/sim_life_backup.c life/sim_life_member.c life/sim_life_program.c life/sim_life_restore.c
+    life/sim_life_system.c life/sim_life_world.c
+    stored/sim_stored.c stored/sim_stored_calls.c stored/sim_stored_check.c stored/sim_stored_faults.c
+    stored/sim_stored_files.c stored/sim_stored_loop.c stored/sim_stored_member.c stored/sim_stored_open.c
+    stored/sim_stored_program.c stored/sim_stored_space.c stored/sim_stored_slow.c
+    stored/sim_stored_trust.c stored/sim_stored_world.c
+    timers/sim_timers.c timers/sim_timers_faults.c timers/sim_timers_program.c
+    volume/sim_volume.c volume/sim_volume_faults.c volume/sim_volume_files.c volume/sim_volume_load.c
+    volume/sim_volume_scenes.c
+    world/sim_machine.c world/sim_node.c world/sim_node_disk.c world/sim_program.c world/sim_snapshots.c)
+dgraft_compile_options(simulator)
+target_compile_definitions(simulator PRIVATE _GNU_SOURCE)
+target_link_libraries(simulator PUBLIC dgraft::testing PkgConfig::DGRAFT_XXHASH PRIVATE dgraft_archiver dgraft_cli dgraft_kv)
+add_library(dgraft::sim ALIAS simulator)
+
+add_executable(dgraft_sim campaign/sim_command.c)
+dgraft_compile_options(dgraft_sim)
+target_compile_definitions(dgraft_sim PRIVATE _GNU_SOURCE)
+target_link_libraries(dgraft_sim PRIVATE dgraft::sim dgraft_cli)
+
 # The simulator's own parts, and a slice of what it is for.
 dgraft_test_program(sim_findings KIND sim FILES sim_findings LINKS dgraft::sim dgraft_kv)
 target_link_options(test_sim_findings PRIVATE -Wl,--wrap=sim_leaders_healed,--wrap=sim_kv_wait)
@@ -23,23 +65,6 @@ dgraft_add_test(sim/command_lines TIER ci KIND sim
 dgraft_add_test(sim/seeds TIER search KIND searches LABELS searches
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/replay_seeds" $<TARGET_FILE:dgraft_sim>
             "${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt")
-
-if(TARGET dgraft_sqlite_sim)
-    dgraft_add_test(sim/sqlite TIER ci KIND sim COMMAND dgraft_sqlite_sim --seeds 25)
-    dgraft_add_test(sim/sqlite_twice TIER ci KIND sim COMMAND dgraft_sqlite_sim --from 26 --seeds 5 --twice)
-    dgraft_add_test(sim/sqlite_futile_checkpoints TIER ci KIND sim COMMAND dgraft_sqlite_sim --seed 9202477)
-    dgraft_add_test(sim/sqlite_torn_header TIER ci KIND sim COMMAND dgraft_sqlite_sim --seed 9400293)
-    dgraft_add_test(sim/sqlite_no_room_for_a_snapshot TIER ci KIND sim COMMAND dgraft_sqlite_sim --seed 9300676)
-
-    add_executable(sqlsim_stall sqlsim_stall.c)
-    dgraft_compile_options(sqlsim_stall)
-    target_link_libraries(sqlsim_stall PRIVATE sqlite_simulator)
-    target_link_options(sqlsim_stall PRIVATE -Wl,--wrap=sqlsim_run_faults,--wrap=sqlsim_history_begin_read)
-    dgraft_add_test(sim/sqlite_stall TIER ci KIND sim COMMAND sqlsim_stall
-        PROPERTIES PASS_REGULAR_EXPRESSION "member 1 does not commit")
-    dgraft_add_test(sim/sqlite_stall_and_stale_read TIER ci KIND sim COMMAND sqlsim_stall forged
-        PROPERTIES PASS_REGULAR_EXPRESSION "a read finds transaction")
-endif()
 
 dgraft_long_tests(30 sim/seeds)
 dgraft_long_tests(15 sim/slice sim/forward sim/icmp sim/sim_volume sim/sim_determinism sim/life sim/callers)

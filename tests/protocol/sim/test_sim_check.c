@@ -1,5 +1,5 @@
 /* Each rule of the checker trips when a test breaks it: three nodes, of which only the ghosts exist. */
-#include "tools/lab/sim/checks/sim_check.h"
+#include "tests/protocol/sim/checks/sim_check.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

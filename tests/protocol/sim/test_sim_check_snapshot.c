@@ -1,7 +1,7 @@
 /* Each rule about snapshots trips when a test breaks it: three nodes, of which only the ghosts exist. All hold a
  * membership and two commands, and node 1 leads term 2. */
 #include "node/state/snapshot_state.h"
-#include "tools/lab/sim/checks/sim_check.h"
+#include "tests/protocol/sim/checks/sim_check.h"
 
 #include "storage/log/disk_format.h"
 

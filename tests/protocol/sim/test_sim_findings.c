@@ -1,7 +1,7 @@
 /* A failed check of liveness does not hide a wrong history. The linker puts the functions here in the place of two
  * steps of a run, where they stage both. */
-#include "tools/lab/sim/kv/sim_kv.h"
-#include "tools/lab/sim/sim_run.h"
+#include "sim_run.h"
+#include "tests/protocol/sim/kv/sim_kv.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

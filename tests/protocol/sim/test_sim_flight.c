@@ -1,7 +1,7 @@
 /* Flight records of simulated nodes replay to the same states. */
+#include "sim_run.h"
+#include "tests/protocol/sim/campaign/sim_campaign.h"
 #include "tests/support/temp_directory.h"
-#include "tools/lab/sim/campaign/sim_campaign.h"
-#include "tools/lab/sim/sim_run.h"
 
 #include <dgraft/flight.h>
 

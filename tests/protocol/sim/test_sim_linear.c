@@ -1,6 +1,6 @@
 /* The check of linearizability accepts every history that has an order, and no other. */
 #include "node/testing/sim/sim_random.h"
-#include "tools/lab/sim/checks/sim_linear.h"
+#include "tests/protocol/sim/checks/sim_linear.h"
 
 #include <criterion/criterion.h>
 #include <string.h>

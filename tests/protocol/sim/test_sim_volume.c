@@ -1,4 +1,4 @@
-#include "tools/lab/sim/sim_run.h"
+#include "sim_run.h"
 
 #include <criterion/criterion.h>
 
