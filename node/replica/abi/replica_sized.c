@@ -1,66 +1,12 @@
 /* Translates between the structs of a program, which may be older or newer than this library, and the library's own.
  * All calls that take a struct pass through here (see replica_abi.h), so no other file knows of other sizes. A
  * struct of the library's own size is not copied. */
+#include "replica_sized.h"
 #include "node/replica/calls/replica_call.h"
-#include "wire/posix/min_max.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-#define TOO_NEW "the program sets a field that is newer than this libdgraft: install a newer one, or leave the field 0"
-
-/* A struct of the program, and one of the library's that can stand in for it. */
-struct sized_pair {
-    void *theirs; /* may be NULL */
-    size_t their_bytes;
-    void *own;
-    size_t own_bytes;
-};
-
-#define PAIR(kind, theirs, own)                                                                                        \
-    ((struct sized_pair){(void *)(uintptr_t)(theirs), sizes->kind, (own), dgraft_replica_header_sizes.kind})
-
-static size_t common_bytes(struct sized_pair pair)
-{
-    return dgraft_min_size(pair.their_bytes, pair.own_bytes);
-}
-
-static bool is_shared(struct sized_pair pair)
-{
-    return pair.their_bytes == pair.own_bytes || pair.theirs == NULL;
-}
-
-/* Returns the struct for the library to use: the program's, or a copy of it. */
-static void *copy_in(struct sized_pair pair)
-{
-    if (is_shared(pair)) {
-        return pair.theirs;
-    }
-    memset(pair.own, 0, pair.own_bytes);
-    return memcpy(pair.own, pair.theirs, common_bytes(pair));
-}
-
-/* After copy_in: writes the copy back. */
-static void copy_out(struct sized_pair pair)
-{
-    if (!is_shared(pair)) {
-        memset(pair.theirs, 0, pair.their_bytes);
-        memcpy(pair.theirs, pair.own, common_bytes(pair));
-    }
-}
-
-/* Returns whether the program sets a field that this library lacks. Added fields have no padding between them. */
-static bool is_too_new(struct sized_pair pair)
-{
-    const unsigned char *bytes = pair.theirs;
-    for (size_t i = pair.own_bytes; i < pair.their_bytes && bytes != NULL; i++) {
-        if (bytes[i] != 0) {
-            return true;
-        }
-    }
-    return false;
-}
 
 static void explain_too_new(char *why, size_t why_bytes)
 {
@@ -267,103 +213,4 @@ enum dgraft_replica_end dgraft_replica_backup_sized(const struct dgraft_replica_
                                                     struct dgraft_replica_result *result, unsigned timeout_ms)
 {
     RETURN_END(dgraft_replica_backup_own(replica, file, result, timeout_ms));
-}
-
-/* The check. */
-
-/* Fills in `own`, which has room for the commands of `check`. Returns false if one of them is too new. */
-static bool take_commands(const struct dgraft_replica_sizes *sizes, const struct dgraft_replica_check_options *check,
-                          struct dgraft_replica_command *own)
-{
-    const size_t alignment = _Alignof(struct dgraft_replica_command);
-    const size_t stride = (sizes->command + alignment - 1) / alignment * alignment;
-    for (size_t i = 0; i < check->count; i++) {
-        const struct sized_pair pair = PAIR(command, (const char *)check->commands + i * stride, &own[i]);
-        if (is_too_new(pair)) {
-            return false;
-        }
-        memcpy(pair.own, pair.theirs, common_bytes(pair));
-    }
-    return true;
-}
-
-/* The `open` of the check that this thread has called. The check's processes inherit it. */
-static _Thread_local struct {
-    const struct dgraft_replica_sizes *sizes;
-    const struct dgraft_replica_options *(*open_store)(const char *folder);
-} checking;
-
-/* Stands in for that `open`, and translates the options that it returns. */
-static const struct dgraft_replica_options *open_with_own_options(const char *folder)
-{
-    static struct dgraft_replica_options own; /* each process calls this once */
-    const struct dgraft_replica_sizes *sizes = checking.sizes;
-    const struct dgraft_replica_options *options = checking.open_store(folder);
-    if (is_too_new(PAIR(options, options, NULL))) {
-        (void)fputs("dgraft_replica_check: " TOO_NEW "\n", stderr);
-        return NULL;
-    }
-    return copy_in(PAIR(options, options, &own));
-}
-
-static enum dgraft_replica_finding refuse_check(struct dgraft_replica_check_report *report, const char *why)
-{
-    if (report != NULL) {
-        memset(report, 0, dgraft_replica_header_sizes.check_report);
-        (void)snprintf(report->why, sizeof report->why, "%s", why);
-    }
-    return DGRAFT_REPLICA_NOT_CHECKED;
-}
-
-/* `report` is the library's struct already. */
-static enum dgraft_replica_finding run_check(const struct dgraft_replica_sizes *sizes,
-                                             const struct dgraft_replica_options *options,
-                                             const struct dgraft_replica_check_options *check,
-                                             struct dgraft_replica_check_report *report)
-{
-    struct dgraft_replica_options own_options;
-    struct dgraft_replica_options own_older;
-    struct dgraft_replica_check_options own = {.count = 0};
-    const struct sized_pair checks = PAIR(check_options, check, &own);
-    if (check != NULL) {
-        memcpy(&own, check, common_bytes(checks));
-    }
-    if (is_too_new(checks) || is_too_new(PAIR(options, options, NULL)) || is_too_new(PAIR(options, own.older, NULL))) {
-        return refuse_check(report, TOO_NEW);
-    }
-    if (own.open != NULL) {
-        checking.sizes = sizes;
-        checking.open_store = own.open;
-        own.open = open_with_own_options;
-    }
-
-    options = copy_in(PAIR(options, options, &own_options));
-    own.older = copy_in(PAIR(options, own.older, &own_older));
-    if (is_shared(PAIR(command, own.commands, NULL)) || own.count == 0) {
-        return dgraft_replica_check_own(options, &own, report);
-    }
-
-    struct dgraft_replica_command *commands = calloc(own.count, sizeof *commands);
-    if (commands == NULL) {
-        return refuse_check(report, "there is no memory for the commands: check fewer");
-    }
-
-    const bool known = take_commands(sizes, &own, commands);
-    own.commands = commands;
-    const enum dgraft_replica_finding finding =
-        known ? dgraft_replica_check_own(options, &own, report) : refuse_check(report, TOO_NEW);
-    free(commands);
-    return finding;
-}
-
-enum dgraft_replica_finding dgraft_replica_check_sized(const struct dgraft_replica_sizes *sizes,
-                                                       const struct dgraft_replica_options *options,
-                                                       const struct dgraft_replica_check_options *check,
-                                                       struct dgraft_replica_check_report *report)
-{
-    struct dgraft_replica_check_report own;
-    const enum dgraft_replica_finding finding =
-        run_check(sizes, options, check, copy_in(PAIR(check_report, report, &own)));
-    copy_out(PAIR(check_report, report, &own));
-    return finding;
 }

@@ -3,7 +3,7 @@
  *
  *   sqlsim_threads.c  coroutines, the scheduler and the clock
  *   sqlsim_process.c  threads, locks and the rest of a process
- *   sqlsim_files.c    files, on the simulated disk of lab/sim
+ *   sqlsim_files.c    files, on the simulated disk of node/testing/sim
  *   sqlsim_plain.c    SQLite's VFS "unix", for temporary and attached files
  *   sqlsim_log.c      a model of Raft: one list of commands, and how much of it each member has
  *   sqlsim_replica.c  a model of replica.h on top of that, with sqlsim_calls.c and sqlsim_ahead.c
