@@ -2,7 +2,7 @@
 #include "node_system.h"
 
 #include "wire/posix/clock.h"
-#include "wire/posix/without_key.h"
+#include "wire/transport/without_key.h"
 
 #include <errno.h>
 #include <fcntl.h>

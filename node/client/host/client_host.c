@@ -5,8 +5,8 @@
 #include "wire/posix/library_thread.h"
 #include "wire/posix/min_max.h"
 #include "wire/posix/time_units.h"
-#include "wire/posix/without_key.h"
 #include "wire/transport/tcp/tcp.h"
+#include "wire/transport/without_key.h"
 
 #include <poll.h>
 #include <stdio.h>

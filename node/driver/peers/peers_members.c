@@ -13,7 +13,7 @@
 #include "peers_parts.h"
 #include "wire/advice/remedies.h"
 #include "wire/posix/min_max.h"
-#include "wire/posix/without_key.h"
+#include "wire/transport/without_key.h"
 
 #include <assert.h>
 #include <stdio.h>

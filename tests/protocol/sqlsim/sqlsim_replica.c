@@ -5,7 +5,7 @@
 #include "node/replica/base/replica_bookmark.h"
 #include "node/state/snapshot_state.h"
 #include "wire/posix/min_max.h"
-#include "wire/posix/without_key.h"
+#include "wire/transport/without_key.h"
 
 #include <dgraft/log_walk.h>
 #include <dgraft/sealing.h>

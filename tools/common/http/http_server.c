@@ -6,7 +6,7 @@
 #include "tools/common/cli/cli_value.h"
 #include "wire/posix/clock.h"
 #include "wire/posix/min_max.h"
-#include "wire/posix/without_key.h"
+#include "wire/transport/without_key.h"
 
 #include <dgraft/metrics.h>
 #include <errno.h>

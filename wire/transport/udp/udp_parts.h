@@ -9,9 +9,9 @@
 #define DGRAFT_UDP_PARTS_H
 
 #include "udp_names.h"
-#include "wire/posix/without_key.h"
 #include "wire/transport/pieces.h"
 #include "wire/transport/tcp/tcp.h"
+#include "wire/transport/without_key.h"
 
 #include <dgraft/transport.h>
 
