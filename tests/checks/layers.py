@@ -16,18 +16,17 @@ from pathlib import Path
 TOP = Path(__file__).resolve().parents[2]
 FOLDERS_MAX = 6
 INCLUDE = re.compile(r'^ *# *include *["<]([^">]+)', re.MULTILINE)
-# These are compiled as a user's programs are, or against the tree of an earlier release.
+# These are compiled as a user's programs are, against the tree of an earlier release, or in place of Criterion.
 ELSEWHERE = ('docs', 'tests/delivery/core_files', 'tests/delivery/compat/programs',
-             'tests/delivery/compat/support/lossy_follower.c')
+             'tests/delivery/compat/support/lossy_follower.c', 'tests/support/plain')
 
 ROWS = [line.split() for line in Path(__file__).with_name('layers.txt').read_text().splitlines() if line[:1].isalpha()]
-WALLS = {row[1]: row[2:] for row in ROWS if row[0] == 'wall'}
+WALLS = [(row[1].split(','), row[2:]) for row in ROWS if row[0] == 'wall']
 LAYERS = {path: (level, layer) for level, row in enumerate(ROWS) if row[0] != 'wall'
           for layer in row for path in layer.split(',')}
 FILES = set(subprocess.check_output(['git', '-c', 'safe.directory=*', 'ls-files', '*.[ch]', '*.def'], cwd=TOP,
                                     text=True).splitlines())
-BY_NAME = {('dgraft/' if '/include/dgraft/' in path else '') + Path(path).name: path for path in FILES
-           if not path.startswith('tests/support/plain')}
+BY_NAME = {('dgraft/' if '/include/dgraft/' in path else '') + Path(path).name: path for path in FILES}
 
 
 def is_within(path: str, folders: Iterable[str]) -> bool:
@@ -57,9 +56,9 @@ def faults_of(file: str, name: str) -> Iterator[str]:
     (level, layer), (header_level, header_layer) = layer_of(file), layer_of(header)
     if header_level >= level and header_layer != layer:
         yield f'{file} includes {header}, whose layer is not below its own'
-    for wall, openings in WALLS.items():
-        if is_within(header, [wall]) and not is_within(header, openings) and not is_within(file, [wall, 'tests']):
-            yield f'{file} includes {header}, which is behind the wall of {wall}'
+    for inside, openings in WALLS:
+        if is_within(header, inside) and not is_within(header, openings) and not is_within(file, [*inside, 'tests']):
+            yield f'{file} includes {header}, which is behind the wall of {inside[0]}'
 
 
 def crowded_commands(build: Path) -> Iterator[str]:
