@@ -56,6 +56,7 @@ dgraft_add_script(mutants/drawn search 100 tests/mutants/drawn NEEDS dgraft_sim)
 dgraft_add_script(install deliver 100 tests/delivery/install/run.sh ${build} NEEDS ${installed})
 dgraft_add_script(install/link_it deliver 60 ${gently} tests/delivery/install/link_it)
 dgraft_add_script(embed deliver 200 ${gently} tests/delivery/embed/run)
+dgraft_add_script(embed/make deliver 100 ${gently} tests/delivery/embed/by_make)
 dgraft_add_script(symbols/prefix deliver 1 tests/checks/symbols.sh $<TARGET_FILE:dgraft> $<TARGET_FILE:dgraft_core>
     $<TARGET_FILE:dgraft_record> $<TARGET_FILE:dgraft_wire> $<TARGET_FILE:dgraft_storage> $<TARGET_FILE:dgraft_node>
     $<TARGET_FILE:dgraft_test>)
