@@ -7,8 +7,8 @@ cd "$(dirname "$0")/../.."
 export LC_ALL=C
 options=(-std=c11 -D_POSIX_C_SOURCE=200809L -I{core,wire,storage,node}/include)
 
-# Names of files, which clang gives to unions without a name, are no part of it.
-layouts=$(for file in {core,wire,storage,node}/include/dgraft/*.h; do
+# Names of files, which clang gives to unions without a name, are no part of it. The order of the headers is, by layers.
+layouts=$(for file in core/include/dgraft/*.h wire/include/dgraft/{record,session_entry}.h {wire,storage,node}/include/dgraft/*.h; do
     echo "#include <dgraft/${file##*/}>"
 done | clang "${options[@]}" -fsyntax-only -Xclang -fdump-record-layouts-complete -x c - |
     awk '/^\*\*\*/ { ours = 0 } / 0 \| (struct|union) dgraft_/ { ours = !/ dgraft_(replica|test)_/ } ours && NF' |

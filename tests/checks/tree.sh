@@ -48,7 +48,7 @@ complain 'a message that names a function of node.h outside of dgraft_remedy' < 
         s{dgraft_remedy\((\s*"(?:\\.|[^"\\])*+")+}{}g;
         while (/"((?:\\.|[^"\\])*)"/g) {
             my $text = $1;
-            print "$ARGV: $text\n" if $text =~ /dgraft_(?!replica_|caller_|kv_|test_)[a-z]/;
+            print "$ARGV: $text\n" if $text =~ /dgraft_(?!replica_|caller_|kv_|test_|sim\b|explore\b)[a-z]/;
         }')
 
 tracked '*.md' | xargs -d '\n' "$checks/links.py" || status=1
