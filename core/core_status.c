@@ -48,7 +48,7 @@ void dgraft_core_status(const struct dgraft_core *core, struct dgraft_core_statu
     status->elections = core->elections;
     status->ignored = core->ignored;
     status->uncommitted_bytes = core->bytes_proposed - core->bytes_committed;
-    status->poisoned = core->poisoned;
+    status->poisoned = core->halted;
     status->disk_alarm = core->disk_alarm;
     status->transfer_target = core->transfer.target;
     status->lease_until_ns = dgraft_core_lease_until(core);

@@ -6,7 +6,7 @@ struct dgraft_action_send *dgraft_core_emit_send(struct step *step, dgraft_node_
                                                  enum dgraft_message_type type)
 {
     const struct dgraft_core *core = step->core;
-    DGRAFT_CORE_ASSERT(dgraft_core_state_durable(core) && !core->poisoned);
+    DGRAFT_CORE_ASSERT(dgraft_core_state_durable(core) && !core->halted);
     DGRAFT_CORE_ASSERT(receivers != 0 && !dgraft_node_set_has(receivers, core->config.self));
     struct dgraft_action_send *send = &dgraft_core_emit(step, DGRAFT_ACTION_SEND)->u.send;
 

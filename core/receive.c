@@ -93,7 +93,7 @@ void dgraft_core_receive(struct step *step)
     const struct dgraft_message *message = &step->event->u.receive;
     struct peer *peer = dgraft_core_peer(core, message->from);
     const bool from_other_node = dgraft_node_id_valid(message->from) && message->from != core->config.self;
-    if (core->poisoned || !from_other_node || !term_valid(core, message)) {
+    if (core->halted || !from_other_node || !term_valid(core, message)) {
         core->ignored++; /* a halted node takes no part, and no sound node sends an invalid id or term */
         return;
     }

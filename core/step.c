@@ -81,7 +81,7 @@ static enum dgraft_status dispatch(struct step *step)
         dgraft_core_damaged(step);
         return DGRAFT_OK;
     case DGRAFT_EVENT_POISONED:
-        dgraft_core_poison(step);
+        dgraft_core_halt(step);
         return DGRAFT_OK;
     case DGRAFT_EVENT_SNAPSHOT:
         return dgraft_core_snapshot_made(step);

@@ -75,7 +75,7 @@ bool dgraft_storage_scrubs_snapshot(const struct dgraft_storage *storage)
 bool dgraft_storage_scrub_plan(struct dgraft_storage *storage)
 {
     struct dgraft_scrub *scrub = &storage->scrub;
-    if (storage->poisoned) {
+    if (storage->halted) {
         return false;
     }
     if (scrub->part == SCRUB_LOG && plan_log(storage)) {

@@ -401,8 +401,8 @@ enum dgraft_status dgraft_storage_take_over(struct dgraft_storage *storage, stru
     storage->generation = recovery->slot.generation;
     storage->successor = recovery->slot.successor;
     storage->joined = made_empty(recovery);
-    storage->birth = recovery->slot.birth;
-    storage->saved_fingerprint = storage->birth;
+    storage->fingerprint = recovery->slot.birth;
+    storage->saved_fingerprint = storage->fingerprint;
     storage->upgraded = recovery->slot.upgraded;
     storage->saved_upgraded = storage->upgraded;
     storage->inherited = recovery->slot.inherited;

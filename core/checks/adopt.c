@@ -20,7 +20,7 @@ static bool are_flags(const bool *const *flags, size_t count)
 static bool flags_valid(const struct dgraft_core *core)
 {
     const bool *const flags[] = {&core->started,         &core->joined,
-                                 &core->poisoned,        &core->requests_due,
+                                 &core->halted,          &core->requests_due,
                                  &core->grant_due,       &core->ack_due,
                                  &core->refuse_due,      &core->members_due,
                                  &core->change_pending,  &core->campaign_by_transfer,

@@ -7,7 +7,7 @@ static const char *check_state(const struct dgraft_core *core)
     if (core->durable_term > core->written_term) {
         return "the durable term is at most the one written";
     }
-    if (!core->poisoned && (core->written_term != core->term || core->written_vote != core->vote)) {
+    if (!core->halted && (core->written_term != core->term || core->written_vote != core->vote)) {
         return "between steps the newest WRITE says the current term and vote";
     }
     if (core->vote != 0 && !dgraft_node_id_valid(core->vote)) {
@@ -119,7 +119,7 @@ static const char *check_role(const struct dgraft_core *core)
 
     /* A leader that has removed itself leads until that is committed and told [§4.2.2]. */
     const bool has_changed_members = core->membership.index > core->term_start || core->leaving_round != 0;
-    const bool may_be_leaving = leads && !core->poisoned && has_changed_members;
+    const bool may_be_leaving = leads && !core->halted && has_changed_members;
     if (core->role != DGRAFT_ROLE_FOLLOWER && !dgraft_core_promotable(core) && !may_be_leaving) {
         return "only a sound voter campaigns, and leads but for its own removal";
     }

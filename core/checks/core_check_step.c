@@ -21,7 +21,7 @@ static const char *check_terms(const struct dgraft_core *before, const struct dg
     if (after->now_ns < before->now_ns) {
         return "time does not run back";
     }
-    return before->poisoned && !after->poisoned ? "a halted node stays halted" : NULL;
+    return before->halted && !after->halted ? "a halted node stays halted" : NULL;
 }
 
 /* role.c has the diagram. A sole voter passes through PRE_CANDIDATE within one step. */
@@ -206,7 +206,7 @@ static const char *check_send(const struct dgraft_core *after, const struct dgra
     if (send->message.term != after->durable_term || (send->message.term != after->term && !alone)) {
         return "a message's term is current and durable";
     }
-    if (send->receivers == 0 || dgraft_node_set_has(send->receivers, after->config.self) || after->poisoned) {
+    if (send->receivers == 0 || dgraft_node_set_has(send->receivers, after->config.self) || after->halted) {
         return "a message has receivers, all of them others, and a sound sender";
     }
 

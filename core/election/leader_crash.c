@@ -69,7 +69,7 @@ void dgraft_core_leader_port(struct step *step)
 {
     struct dgraft_core *core = step->core;
     const struct dgraft_event_leader_port *port = &step->event->u.leader_port;
-    if (port->leader == 0 || core->poisoned || core->config.lease_drift_ppm != 0) {
+    if (port->leader == 0 || core->halted || core->config.lease_drift_ppm != 0) {
         return;
     }
 

@@ -74,7 +74,7 @@ void dgraft_core_transfer_to_any(struct step *step, uint64_t round)
 /* Returns the outcome of a transfer that does not begin; 0: it may begin. A target of 0 means any voter. */
 static enum dgraft_outcome judge_transfer(const struct dgraft_core *core, dgraft_node_id target)
 {
-    if (core->poisoned) {
+    if (core->halted) {
         return DGRAFT_OUTCOME_DISK;
     }
     if (core->role != DGRAFT_ROLE_LEADER) {
@@ -258,7 +258,7 @@ void dgraft_core_transfer_progress(struct step *step)
     if (transfer->target == 0) {
         return;
     }
-    if (core->poisoned) {
+    if (core->halted) {
         end_transfer(step, DGRAFT_OUTCOME_DISK);
     } else if (has_succeeded(core)) {
         end_transfer(step, DGRAFT_OUTCOME_DONE);

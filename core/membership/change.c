@@ -199,7 +199,7 @@ static void make_next_membership(struct dgraft_core *core, const struct dgraft_m
 /* Returns DONE if a change may begin, and otherwise why not. */
 static enum dgraft_outcome judge_change(struct dgraft_core *core, const struct dgraft_membership *target)
 {
-    if (core->poisoned) {
+    if (core->halted) {
         return DGRAFT_OUTCOME_DISK;
     }
     if (core->role != DGRAFT_ROLE_LEADER) {

@@ -59,7 +59,7 @@ static bool still_needed(const struct dgraft_core *core)
 /* Returns whether this node may become the leader. */
 bool dgraft_core_promotable(const struct dgraft_core *core)
 {
-    if (core->poisoned || core->repairing) {
+    if (core->halted || core->repairing) {
         return false; /* it could not store new entries, or not send its own */
     }
     if (dgraft_core_self_foreign(core)) {

@@ -125,7 +125,7 @@ static void reopen(struct dgraft_core *core, uint64_t behind)
 void dgraft_core_damaged(struct step *step)
 {
     struct dgraft_core *core = step->core;
-    if (core->poisoned || core->reopen_due) {
+    if (core->halted || core->reopen_due) {
         return;
     }
     dgraft_core_become_follower(step);
@@ -567,7 +567,7 @@ static void remind_leader(struct step *step)
 void dgraft_core_repair_progress(struct step *step)
 {
     struct dgraft_core *core = step->core;
-    if (core->poisoned) {
+    if (core->halted) {
         return;
     }
     if (core->repair_writing && core->durable_seq >= core->repair_seq) {
@@ -598,7 +598,7 @@ void dgraft_core_repair_progress(struct step *step)
 
 dgraft_time_ns dgraft_core_repair_wake_at(const struct dgraft_core *core)
 {
-    if (core->damage_count == 0 || core->poisoned) {
+    if (core->damage_count == 0 || core->halted) {
         return DGRAFT_CORE_NEVER;
     }
     return core->repair_writing ? remind_at(core) : dgraft_core_min(core->fetch_at_ns, remind_at(core));

@@ -81,7 +81,7 @@ void dgraft_core_recv_leader_stored(struct step *step, const struct dgraft_messa
 /* At a follower: commits what both disks hold. A node with damaged entries leaves its commit index to repair.c. */
 void dgraft_core_early_commit_advance(struct dgraft_core *core)
 {
-    if (core->repairing || core->poisoned) {
+    if (core->repairing || core->halted) {
         return;
     }
 

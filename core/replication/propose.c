@@ -72,8 +72,8 @@ enum dgraft_status dgraft_core_propose(struct step *step)
         refuse_proposals(step, DGRAFT_OUTCOME_TRANSFERRING, 0, propose->count);
         return DGRAFT_OK;
     }
-    if (core->poisoned || core->role != DGRAFT_ROLE_LEADER) {
-        refuse_proposals(step, core->poisoned ? DGRAFT_OUTCOME_DISK : DGRAFT_OUTCOME_NOT_LEADER, 0, propose->count);
+    if (core->halted || core->role != DGRAFT_ROLE_LEADER) {
+        refuse_proposals(step, core->halted ? DGRAFT_OUTCOME_DISK : DGRAFT_OUTCOME_NOT_LEADER, 0, propose->count);
         return DGRAFT_OK;
     }
 

@@ -97,7 +97,7 @@ enum dgraft_status dgraft_core_snapshot_received(struct step *step)
 
     const bool is_newest =
         position.index > core->snapshot.position.index && position.index > core->snapshot_ahead.position.index;
-    if (core->poisoned || !is_newest || !membership_usable(core, received)) {
+    if (core->halted || !is_newest || !membership_usable(core, received)) {
         core->ignored++;
         return DGRAFT_OK;
     }

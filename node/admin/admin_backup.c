@@ -23,7 +23,7 @@ static enum dgraft_status take_step(struct dgraft_driver *driver, const struct d
     const uint64_t ticket = dgraft_get_u64(asked->payload + 8);
     const uint32_t step = dgraft_get_u32(asked->payload + 20);
     const uint64_t id = asked->client ^ ticket;
-    const bool begins = step >= BACKUP_FROM_DISK && step <= BACKUP_EVEN_WRONG;
+    const bool begins = step >= BACKUP_FROM_DISK && step <= BACKUP_EVEN_DIVERGED;
     enum dgraft_status status = DGRAFT_OK;
     if (step == BACKUP_STEP_END) {
         dgraft_driver_backup_end(driver, id);

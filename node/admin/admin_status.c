@@ -134,7 +134,7 @@ static void add_members(struct dgraft_json *json, const struct admin_status *sta
 }
 
 /* Adds why the node takes no part, and what to do about it. */
-static void add_poisoned(struct dgraft_json *json, const struct admin_status *status)
+static void add_halted(struct dgraft_json *json, const struct admin_status *status)
 {
     const struct dgraft_driver_status *driver = status->driver;
     char why[2 * DGRAFT_WHY_BYTES];
@@ -198,7 +198,7 @@ static void add_who(struct dgraft_json *json, const struct admin_status *status)
     dgraft_json_boolean(json, "joint", core->membership.outgoing != 0);
     dgraft_json_number(json, "elections", core->elections);
     dgraft_json_boolean(json, "recovering", core->recovering);
-    add_poisoned(json, status);
+    add_halted(json, status);
     dgraft_json_boolean(json, "healthy", driver->healthy);
     dgraft_json_text(json, "unhealthy_why", driver->healthy ? NULL : driver->unhealthy_why);
 }

@@ -36,7 +36,7 @@ struct snapshot_extras {
     struct saved_digest saved;
 };
 
-/* The snapshots that may hold a wrong state, by their last entries. All zero: none. */
+/* The snapshots that may hold a diverged state, by their last entries. All zero: none. */
 struct suspect_snapshots {
     dgraft_index first;
     dgraft_index last; /* or SUSPECTS_ENDLESS */

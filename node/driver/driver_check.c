@@ -38,7 +38,7 @@ const char *dgraft_driver_check(const struct dgraft_driver *driver)
 {
     struct dgraft_core_status core;
     dgraft_core_status(driver->core, &core);
-    if (driver->base.health.poisoned || core.poisoned) {
+    if (driver->base.health.halted || core.poisoned) {
         return NULL; /* the node has stopped in the middle of its work, and may have no storage */
     }
 

@@ -2,24 +2,24 @@
  * stop. */
 #include "driver_top.h"
 
-static void step_poisoned(struct dgraft_driver *driver)
+static void step_halted(struct dgraft_driver *driver)
 {
     struct dgraft_event event = {.kind = DGRAFT_EVENT_POISONED};
     dgraft_driver_step(driver, &event);
     dgraft_proposals_give_up_after(&driver->requests, driver->log.durable);
 }
 
-void dgraft_driver_poison(struct dgraft_driver *driver, const struct dgraft_why *why)
+void dgraft_driver_halt(struct dgraft_driver *driver, const struct dgraft_why *why)
 {
-    if (dgraft_health_tracker_poison(&driver->health_tracker, why)) {
-        step_poisoned(driver);
+    if (dgraft_health_tracker_halt(&driver->health_tracker, why)) {
+        step_halted(driver);
     }
 }
 
 void dgraft_driver_lose_files(struct dgraft_driver *driver, const struct dgraft_why *why)
 {
     if (dgraft_health_tracker_lose_files(&driver->health_tracker, why)) {
-        step_poisoned(driver);
+        step_halted(driver);
     }
 }
 

@@ -85,10 +85,10 @@ static enum dgraft_status restart_storage(struct dgraft_driver *driver, struct d
         return status;
     }
 
-    const bool poisoned = driver->base.health.poisoned;
+    const bool halted = driver->base.health.halted;
     dgraft_health_resume(&driver->base);
     const enum dgraft_status started = dgraft_driver_start(driver, why);
-    if (poisoned && started != DGRAFT_OK) {
+    if (halted && started != DGRAFT_OK) {
         dgraft_health_stop(&driver->base);
     }
 
@@ -132,7 +132,7 @@ static void look_through(struct dgraft_driver *driver)
         (void)snprintf(why.text, sizeof why.text, "%s", distrust);
     }
     if (distrust != NULL || open_again(driver, &why) != DGRAFT_OK) {
-        dgraft_driver_poison(driver, &why);
+        dgraft_driver_halt(driver, &why);
         return;
     }
 
@@ -152,15 +152,15 @@ void dgraft_driver_reopen(struct dgraft_driver *driver)
         driver->reopening.quiet_since_ns = driver->base.now_ns;
     }
     if (driver->base.health.damage.fatal) {
-        dgraft_driver_poison(driver, &driver->base.health.damage.why);
+        dgraft_driver_halt(driver, &driver->base.health.damage.why);
     } else if (driver->base.health.damage.noticed) {
         dgraft_driver_damaged(driver, &driver->base.health.damage.why);
     }
-    if (driver->applier.state_lost && !dgraft_applier_rebuilds(&driver->applier) && !driver->base.health.poisoned) {
+    if (driver->applier.state_lost && !dgraft_applier_rebuilds(&driver->applier) && !driver->base.health.halted) {
         struct dgraft_event event = {.kind = DGRAFT_EVENT_DAMAGED}; /* the core ends its writes, then asks to reopen */
         dgraft_driver_step(driver, &event);
     }
-    if (driver->base.health.reopen_wanted && !driver->base.health.poisoned && !driver->base.closing &&
+    if (driver->base.health.reopen_wanted && !driver->base.health.halted && !driver->base.closing &&
         driver->log.pending.seq == 0 && driver->log.repair.count == 0 && dgraft_driver_files_idle(driver)) {
         dgraft_health_begin_reopen(&driver->base);
         look_through(driver);
@@ -175,6 +175,6 @@ void dgraft_driver_resume(struct dgraft_driver *driver)
     }
     const enum dgraft_status status = open_again(driver, &why);
     if (!dgraft_health_tracker_end_resume(&driver->health_tracker, status, &why)) {
-        dgraft_driver_poison(driver, &why);
+        dgraft_driver_halt(driver, &why);
     }
 }

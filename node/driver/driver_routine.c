@@ -82,7 +82,7 @@ static bool is_unsettled(const struct dgraft_driver *driver)
     if (driver->base.now_ns < driver->base.changed_at_ns + two_thirds(interval_ns(driver))) {
         return true;
     }
-    if (driver->health_tracker.watch.cause != HEALTH_CAUSE_NONE || driver->forwarder.leader == 0 || health->poisoned ||
+    if (driver->health_tracker.watch.cause != HEALTH_CAUSE_NONE || driver->forwarder.leader == 0 || health->halted ||
         health->reopen_wanted || health->reluctant || health->reported_full) {
         return true;
     }

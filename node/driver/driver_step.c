@@ -83,7 +83,7 @@ static void step_once(struct dgraft_driver *driver, struct dgraft_event *event, 
     dgraft_driver_carry_out(driver, frame);
 
     /* A node that has stopped while it opened its storage again may have read only a part of its members. */
-    if (driver->events.before != NULL && !driver->base.health.poisoned && !dgraft_peers_members_agree(&driver->peers)) {
+    if (driver->events.before != NULL && !driver->base.health.halted && !dgraft_peers_members_agree(&driver->peers)) {
         dgraft_driver_broken(driver, "the driver goes by the members that the core goes by");
     }
 }

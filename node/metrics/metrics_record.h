@@ -70,7 +70,7 @@ struct metrics {
     _Atomic uint64_t caller_requests[CALLER_KINDS][CALLER_OUTCOMES];
     _Atomic uint64_t caller_evictions;
     _Atomic uint64_t caller_sessions;
-    _Atomic uint64_t questions_waiting;
+    _Atomic uint64_t queries_waiting;
     _Atomic uint64_t leader_changes;
     _Atomic uint64_t damaged_openings;
     _Atomic uint64_t start_wall_ns; /* 0: there was no turn yet */

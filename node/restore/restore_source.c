@@ -119,7 +119,7 @@ static const char *split_path(struct dgraft_fs *fs, const char *path, char direc
 }
 
 /* Versions before 0.4.0 mark no header. Their suspect.mark speaks of the files that the node has named, but no longer
- * of aside.last, which they usually saved while the state was wrong. */
+ * of aside.last, which they usually saved while the state had diverged. */
 bool dgraft_stored_is_suspect(struct dgraft_fs *fs, const char *path, const struct dgraft_inspect_summary *summary,
                               struct dgraft_why *why)
 {

@@ -32,7 +32,7 @@
 #define DGRAFT_SUSPECT_FILE       "suspect.mark"
 #define DGRAFT_SUSPECT_DRAFT      "suspect.mark.new"
 #define DGRAFT_REPLACED_PREFIX    "replaced-"   /* backups of states that a start has replaced */
-#define DGRAFT_ASIDE_FIRST_FILE   "aside.first" /* snapshots that a node with a wrong state has set aside */
+#define DGRAFT_ASIDE_FIRST_FILE   "aside.first" /* snapshots that a node with a diverged state has set aside */
 #define DGRAFT_ASIDE_TRUSTED_FILE "aside.trusted"
 #define DGRAFT_ASIDE_LAST_FILE    "aside.last"
 #define DGRAFT_ASIDE_STATE_PREFIX "aside.state-" /* copies of states and logs, which only version 0.4.0 made */

@@ -1,4 +1,4 @@
-/* Both sides of tools/compare/caller and archive. Commands and questions have 16 bytes, and the program keeps no state.
+/* Both sides of tools/compare/caller and archive. Commands and queries have 16 bytes, and the program keeps no state.
  *
  *     caller_load member KEY_FILE MEMBERS ID DIRECTORY    runs until its input ends
  *     caller_load submit|query KEY_FILE SERVERS SECONDS   keeps 4,096 calls in flight, and prints calls per second
@@ -48,10 +48,10 @@ static const char *accept_all(void *state, const void *command, size_t size, uns
     return NULL;
 }
 
-static void echo(void *state, const void *question, size_t size)
+static void echo(void *state, const void *bytes, size_t size)
 {
     (void)state;
-    dgraft_replica_reply(question, size);
+    dgraft_replica_reply(bytes, size);
 }
 
 static void run_member(char **words)

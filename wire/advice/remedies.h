@@ -14,11 +14,11 @@ const char *dgraft_remedy(const char *node, const char *replica, const char *com
 /* What the reader of a message can use, if a program stands between that reader and replica.h. */
 struct dgraft_words {
     /* These begin as NULL, because other readers get whole sentences of their own. */
-    const char *replace;       /* gives a member a new directory */
-    const char *rescue;        /* makes a new cluster from damaged files */
-    const char *restore;       /* makes one from a backup */
-    const char *restore_to;    /* the same up to an entry; its index and a backquote follow */
-    const char *restore_wrong; /* makes one from a member whose state is wrong */
+    const char *replace;          /* gives a member a new directory */
+    const char *rescue;           /* makes a new cluster from damaged files */
+    const char *restore;          /* makes one from a backup */
+    const char *restore_to;       /* the same up to an entry; its index and a backquote follow */
+    const char *restore_diverged; /* makes one from a member whose state has diverged */
 
     /* These begin as the names in replica.h. */
     const char *add_member;

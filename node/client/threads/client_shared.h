@@ -7,7 +7,7 @@
  * Asynchronous calls belong to the client's own thread. Any runner may send them, but makes way for that thread when
  * one must be cancelled or reported. While the thread has no calls, it sleeps.
  *
- * A runner whose question waits would keep the job for long, and cost each other call two context switches. So it
+ * A runner whose query waits would keep the job for long, and cost each other call two context switches. So it
  * *lends* the job to the next thread that calls. While it is lent, the job may stay vacant between two calls, and the
  * lender checks every millisecond that they keep coming.
  *

@@ -55,7 +55,7 @@ struct apply_checkpoints {
     dgraft_time_ns judge_at_ns;
     struct saved_digest loaded; /* of the snapshot that was just loaded, until it is checked */
     dgraft_index load_differs;
-    dgraft_index wrong_from; /* as in the status */
+    dgraft_index diverged_from; /* `wrong_from` in the status */
     struct dgraft_difference logged[ASPECT_TOTAL];
     struct comparison comparison;
 };
@@ -139,7 +139,7 @@ struct applier {
     dgraft_time_ns snapshot_call_ns; /* the metrics have its time up to here; 0: none is timed */
     dgraft_time_ns warn_at_ns;
     dgraft_time_ns events_warn_at_ns;
-    bool doubts_events; /* the state has been wrong since the ring of events was last emptied */
+    bool doubts_events; /* the state has diverged since the ring of events was last emptied */
     struct dgraft_applied *batch;
     struct dgraft_remembered *remembered; /* where it writes the answers to remember */
     struct driver_command **awaiting;     /* for each command of a session: the one submitted here; NULL: none */
@@ -325,8 +325,8 @@ void dgraft_applier_omit_results(struct applier *applier, dgraft_index index);
 void dgraft_applier_restart_checkpoints(struct applier *applier);
 /* Checks the digest of a state that was just loaded. It must be called before further entries are applied. */
 void dgraft_applier_check_loaded(struct applier *applier);
-/* Takes the state for wrong from `first` on, until a majority confirms it at `last` or later. */
-void dgraft_applier_mark_state_wrong(struct applier *applier, dgraft_index first, dgraft_index last);
+/* Marks the state as diverged from `first` on, until a majority confirms it at `last` or later. */
+void dgraft_applier_mark_diverged(struct applier *applier, dgraft_index first, dgraft_index last);
 /* Returns the digest for a snapshot of the current state, if there is one. */
 struct saved_digest dgraft_applier_digest_to_save(struct applier *applier);
 /* Returns whether there is such a digest, without computing it. */

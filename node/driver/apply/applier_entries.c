@@ -741,7 +741,7 @@ enum apply_result dgraft_applier_run(struct applier *applier, void *saving, stru
 
     dgraft_applier_watch_loss(applier);
     dgraft_applier_watch_unstored_batch(applier);
-    if (pass.result == APPLY_OK && may_apply(applier, saving) && !applier->base->health.poisoned) {
+    if (pass.result == APPLY_OK && may_apply(applier, saving) && !applier->base->health.halted) {
         dgraft_base_request_turn(applier->base);
     }
     return pass.result;

@@ -10,7 +10,7 @@ void dgraft_applier_check_events(struct applier *applier)
     struct dgraft_feed_ring *ring = applier->base->options.machine.feed;
     if (ring != NULL && (applier->applied != ring->through || applier->doubts_events)) {
         dgraft_feed_ring_reset(ring, applier->applied);
-        applier->doubts_events = applier->checkpoints.wrong_from != 0;
+        applier->doubts_events = applier->checkpoints.diverged_from != 0;
     }
 }
 

@@ -124,8 +124,8 @@ void dgraft_comparison_add_report(struct comparison *comparison, dgraft_node_id 
     struct compared_member *member = find_member(comparison, id);
     const dgraft_node_set before = comparison->discredited;
     if (report->checkpoint.last != 0) {
-        const bool is_wrong = report->checkpoint.first == CHECKPOINT_DISTRUSTED;
-        comparison->discredited = is_wrong ? before | dgraft_node_set_of(id) : before & ~dgraft_node_set_of(id);
+        const bool has_diverged = report->checkpoint.first == CHECKPOINT_DISTRUSTED;
+        comparison->discredited = has_diverged ? before | dgraft_node_set_of(id) : before & ~dgraft_node_set_of(id);
     }
 
     const bool is_trusted_again = (before & ~comparison->discredited) != 0;
@@ -145,7 +145,7 @@ void dgraft_comparison_add_report(struct comparison *comparison, dgraft_node_id 
 }
 
 /* One aspect of one of this node's checkpoints, and the members that it concerns. */
-struct question {
+struct checkpoint_query {
     enum comparison_aspect aspect;
     const struct dgraft_checkpoint *own;
     uint64_t own_value;
@@ -153,21 +153,21 @@ struct question {
     dgraft_node_set members;
 };
 
-/* The members that have a value for a question. */
+/* The members that have a value for a query. */
 struct answers {
     dgraft_node_set all;
     dgraft_node_set same; /* those with a given value */
 };
 
-static struct answers answers_with(const struct comparison *comparison, const struct question *question,
+static struct answers answers_with(const struct comparison *comparison, const struct checkpoint_query *query,
                                    uint64_t wanted)
 {
-    const dgraft_node_set self = dgraft_node_set_of(question->self);
-    struct answers answers = {.all = self, .same = question->own_value == wanted ? self : 0};
+    const dgraft_node_set self = dgraft_node_set_of(query->self);
+    struct answers answers = {.all = self, .same = query->own_value == wanted ? self : 0};
     for (uint32_t i = 0; i < DGRAFT_MEMBERS_MAX; i++) {
         const struct compared_member *member = &comparison->others[i];
         uint64_t value = 0;
-        if (value_at(member, question->own, question->aspect, &value)) {
+        if (value_at(member, query->own, query->aspect, &value)) {
             answers.all |= dgraft_node_set_of(member->id);
             answers.same |= value == wanted ? dgraft_node_set_of(member->id) : 0;
         }
@@ -175,22 +175,23 @@ static struct answers answers_with(const struct comparison *comparison, const st
     return answers;
 }
 
-/* Learners count only if they have a value. Members that know their state to be wrong may share a bug, or have copied it
- * from each other, so by themselves they neither outvote nor confirm anybody. */
-static bool is_majority(const struct comparison *comparison, const struct question *question, struct answers answers)
+/* Learners count only if they have a value. Members that know that they have diverged may share a bug, or have copied
+ * it from each other, so by themselves they neither outvote nor confirm anybody. */
+static bool is_majority(const struct comparison *comparison, const struct checkpoint_query *query,
+                        struct answers answers)
 {
-    const dgraft_node_set asked = (question->members & ~comparison->learners) | answers.all;
+    const dgraft_node_set asked = (query->members & ~comparison->learners) | answers.all;
     return (answers.same & ~comparison->discredited) != 0 && dgraft_node_set_majority(answers.same, asked);
 }
 
 /* Returns the members that differ from a majority; 0 if no majority has the same value. */
-static dgraft_node_set find_minority(const struct comparison *comparison, const struct question *question)
+static dgraft_node_set find_minority(const struct comparison *comparison, const struct checkpoint_query *query)
 {
     for (uint32_t i = 0; i < DGRAFT_MEMBERS_MAX; i++) {
         uint64_t value = 0;
-        if (value_at(&comparison->others[i], question->own, question->aspect, &value)) {
-            const struct answers answers = answers_with(comparison, question, value);
-            if (is_majority(comparison, question, answers)) {
+        if (value_at(&comparison->others[i], query->own, query->aspect, &value)) {
+            const struct answers answers = answers_with(comparison, query, value);
+            if (is_majority(comparison, query, answers)) {
                 return answers.all & ~answers.same;
             }
         }
@@ -198,99 +199,98 @@ static dgraft_node_set find_minority(const struct comparison *comparison, const 
     return 0;
 }
 
-static void note_different(struct comparison *comparison, const struct question *question,
+static void note_different(struct comparison *comparison, const struct checkpoint_query *query,
                            const struct compared_member *member)
 {
-    struct dgraft_difference *difference = &comparison->differences[question->aspect];
+    struct dgraft_difference *difference = &comparison->differences[query->aspect];
     if (difference->members == 0) {
-        difference->first = question->aspect == ASPECT_RESULTS ? question->own->first : member->equal_state_at + 1;
-        difference->last = question->own->last;
+        difference->first = query->aspect == ASPECT_RESULTS ? query->own->first : member->equal_state_at + 1;
+        difference->last = query->own->last;
     }
     difference->members |= dgraft_node_set_of(member->id);
 }
 
 /* Names the minority, if the checkpoint shows a difference that still holds. The value that completes a majority may
  * arrive last, and be equal to this node's. */
-static void update_minority(struct comparison *comparison, const struct question *question)
+static void update_minority(struct comparison *comparison, const struct checkpoint_query *query)
 {
-    struct dgraft_difference *difference = &comparison->differences[question->aspect];
-    const struct answers answers = answers_with(comparison, question, question->own_value);
+    struct dgraft_difference *difference = &comparison->differences[query->aspect];
+    const struct answers answers = answers_with(comparison, query, query->own_value);
     const dgraft_node_set different = answers.all & ~answers.same;
     if ((different & difference->members) == 0) {
         return;
     }
-    const dgraft_node_set minority = find_minority(comparison, question);
-    if (minority != 0 || answers.all == question->members) {
+    const dgraft_node_set minority = find_minority(comparison, query);
+    if (minority != 0 || answers.all == query->members) {
         difference->minority = minority & (answers.same | difference->members);
     }
 }
 
 /* Notes whether a majority has this node's digest, or another one. */
-static void note_majority(struct comparison *comparison, const struct question *question)
+static void note_majority(struct comparison *comparison, const struct checkpoint_query *query)
 {
-    const dgraft_index last = question->own->last;
-    const struct answers own = answers_with(comparison, question, question->own_value);
-    if (is_majority(comparison, question, own)) {
+    const dgraft_index last = query->own->last;
+    const struct answers own = answers_with(comparison, query, query->own_value);
+    if (is_majority(comparison, query, own)) {
         comparison->confirmed = dgraft_max(last, comparison->confirmed);
-    } else if (find_minority(comparison, question) != 0) {
+    } else if (find_minority(comparison, query) != 0) {
         comparison->outvoted = dgraft_max(last, comparison->outvoted);
     }
 }
 
-static void judge_member(struct comparison *comparison, const struct question *question, struct compared_member *member)
+static void judge_member(struct comparison *comparison, const struct checkpoint_query *query,
+                         struct compared_member *member)
 {
-    const dgraft_index last = question->own->last;
+    const dgraft_index last = query->own->last;
     uint64_t value = 0;
-    if (last <= member->judged[question->aspect] || !value_at(member, question->own, question->aspect, &value)) {
+    if (last <= member->judged[query->aspect] || !value_at(member, query->own, query->aspect, &value)) {
         return;
     }
 
-    member->judged[question->aspect] = last;
+    member->judged[query->aspect] = last;
     comparison->compared = dgraft_max(last, comparison->compared);
-    if (value != question->own_value) {
-        note_different(comparison, question, member);
-    } else if (question->aspect == ASPECT_STATES) {
+    if (value != query->own_value) {
+        note_different(comparison, query, member);
+    } else if (query->aspect == ASPECT_STATES) {
         member->equal_state_at = last;
         end_difference(&comparison->differences[ASPECT_STATES], member->id);
     }
 
-    update_minority(comparison, question);
-    if (question->aspect == ASPECT_STATES) {
-        note_majority(comparison, question);
-    } else if (value != question->own_value &&
-               dgraft_node_set_has(find_minority(comparison, question), question->self)) {
+    update_minority(comparison, query);
+    if (query->aspect == ASPECT_STATES) {
+        note_majority(comparison, query);
+    } else if (value != query->own_value && dgraft_node_set_has(find_minority(comparison, query), query->self)) {
         comparison->results_outvoted = true;
     }
 }
 
 /* Returns whether a new difference should wait for the members that have no value yet. */
-static bool awaits_members(const struct comparison *comparison, const struct question *question)
+static bool awaits_members(const struct comparison *comparison, const struct checkpoint_query *query)
 {
-    const struct answers answers = answers_with(comparison, question, question->own_value);
-    return (answers.all & ~answers.same & ~comparison->differences[question->aspect].members) != 0 &&
-           answers.all != question->members;
+    const struct answers answers = answers_with(comparison, query, query->own_value);
+    return (answers.all & ~answers.same & ~comparison->differences[query->aspect].members) != 0 &&
+           answers.all != query->members;
 }
 
-static void judge_aspect(struct comparison *comparison, struct question question, dgraft_time_ns now_ns)
+static void judge_aspect(struct comparison *comparison, struct checkpoint_query query, dgraft_time_ns now_ns)
 {
-    dgraft_time_ns *since_ns = &comparison->waits_since_ns[question.aspect];
+    dgraft_time_ns *since_ns = &comparison->waits_since_ns[query.aspect];
     for (uint32_t i = CHECKPOINTS_KEPT; i-- > 0;) {
-        question.own = &comparison->own.checkpoints[i];
-        if (question.own->last == 0 ||
-            !value_at(&comparison->own, question.own, question.aspect, &question.own_value)) {
+        query.own = &comparison->own.checkpoints[i];
+        if (query.own->last == 0 || !value_at(&comparison->own, query.own, query.aspect, &query.own_value)) {
             continue;
         }
-        if (question.own->last > comparison->own.judged[question.aspect] && awaits_members(comparison, &question)) {
+        if (query.own->last > comparison->own.judged[query.aspect] && awaits_members(comparison, &query)) {
             if (*since_ns == 0) {
                 *since_ns = now_ns;
             }
             if (now_ns - *since_ns < WAIT_NS) {
                 return;
             }
-            comparison->own.judged[question.aspect] = question.own->last;
+            comparison->own.judged[query.aspect] = query.own->last;
         }
         for (uint32_t j = 0; j < DGRAFT_MEMBERS_MAX; j++) {
-            judge_member(comparison, &question, &comparison->others[j]);
+            judge_member(comparison, &query, &comparison->others[j]);
         }
     }
     *since_ns = 0;
@@ -299,8 +299,10 @@ static void judge_aspect(struct comparison *comparison, struct question question
 void dgraft_comparison_judge(struct comparison *comparison, dgraft_node_id self, dgraft_node_set members,
                              dgraft_time_ns now_ns)
 {
-    judge_aspect(comparison, (struct question){.aspect = ASPECT_RESULTS, .self = self, .members = members}, now_ns);
-    judge_aspect(comparison, (struct question){.aspect = ASPECT_STATES, .self = self, .members = members}, now_ns);
+    judge_aspect(comparison, (struct checkpoint_query){.aspect = ASPECT_RESULTS, .self = self, .members = members},
+                 now_ns);
+    judge_aspect(comparison, (struct checkpoint_query){.aspect = ASPECT_STATES, .self = self, .members = members},
+                 now_ns);
 }
 
 void dgraft_comparison_describe(const struct comparison *comparison, enum comparison_aspect aspect, dgraft_node_id self,

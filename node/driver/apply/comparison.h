@@ -7,7 +7,7 @@
 /* Members are compared while they are fewer checkpoints apart than this. */
 #define CHECKPOINTS_KEPT 16u
 
-/* In a report, `first` has this value if the sender knows its state to be wrong. No checkpoint begins there, so all
+/* In a report, `first` has this value if the sender knows that it has diverged. No checkpoint begins there, so all
  * versions leave out its results. */
 #define CHECKPOINT_DISTRUSTED 0u
 
@@ -28,7 +28,7 @@ struct comparison {
     dgraft_time_ns waits_since_ns[ASPECT_TOTAL]; /* for more members, before a difference is reported; 0: it does not */
     struct dgraft_difference differences[ASPECT_TOTAL];
     dgraft_index compared;
-    dgraft_node_set discredited; /* members that know their state to be wrong */
+    dgraft_node_set discredited; /* members that know that they have diverged */
     dgraft_node_set learners;
     dgraft_index confirmed; /* the newest checkpoint at which a majority had this node's digest; 0: none */
     dgraft_index outvoted;  /* the same for another digest */

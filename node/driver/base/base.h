@@ -58,8 +58,8 @@ struct health_damage {
 struct health {
     _Atomic dgraft_time_ns turn_began_ns; /* of the newest turn, for threads that find it still under way */
     atomic_bool turn_waits_for_disk;      /* a turn is waiting for the disk, and not for the program */
-    atomic_bool diverged;                 /* the applier has a `wrong_from` */
-    bool poisoned;                        /* this node acknowledges nothing more */
+    atomic_bool diverged;                 /* the applier has a `diverged_from` */
+    bool halted;                          /* this node acknowledges nothing more */
     bool reported_full;                   /* what the core was last told about the disk's space */
     bool reluctant;                       /* what it was last told about leading */
     bool reopen_wanted;                   /* the core has asked for the storage to be opened again */

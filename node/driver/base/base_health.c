@@ -43,7 +43,7 @@ void dgraft_health_notice_unreadable(struct base *base, dgraft_index first, enum
 bool dgraft_health_take_damage(struct base *base)
 {
     base->health.damage.noticed = false;
-    return !base->health.poisoned && !base->health.damage.reported;
+    return !base->health.halted && !base->health.damage.reported;
 }
 
 bool dgraft_health_await_snapshot(struct base *base, const struct dgraft_why *why)
@@ -97,12 +97,12 @@ void dgraft_health_begin_reopen(struct base *base)
 
 void dgraft_health_stop(struct base *base)
 {
-    base->health.poisoned = true;
+    base->health.halted = true;
 }
 
 void dgraft_health_resume(struct base *base)
 {
-    base->health.poisoned = false;
+    base->health.halted = false;
 }
 
 void dgraft_health_reset(struct base *base)

@@ -67,7 +67,7 @@ static void send_away(struct feed_reply reply, const struct feed_facts *facts)
 static void dismiss(const struct feed *feed, const struct feed_facts *facts, const struct feed_waiter *waiter)
 {
     const dgraft_index after = waiter->asked.after;
-    if (waiter->source == FEED_OF_EVENTS && has_diverged(feed) && after >= feed->applier->checkpoints.wrong_from &&
+    if (waiter->source == FEED_OF_EVENTS && has_diverged(feed) && after >= feed->applier->checkpoints.diverged_from &&
         after <= feed->led_through) {
         dgraft_feed_refuse(waiter->reply, CALLER_GAP, "the member that gave this cursor has diverged");
     } else if (waiter->clear > after && !has_diverged(feed)) {

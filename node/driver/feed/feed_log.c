@@ -105,7 +105,7 @@ static void answer_records(struct feed *feed, const struct feed_facts *facts, co
 {
     const struct feed_request *asked = &waiter->asked;
     const struct health *health = &feed->base->health;
-    if (health->poisoned || health->damage.reported ||
+    if (health->halted || health->damage.reported ||
         !dgraft_bytes_reserve(&feed->page, FEED_ANSWER_BYTES + asked->size)) {
         dgraft_feed_reply(waiter->reply, DGRAFT_CLIENT_BUSY, "", 0);
         return;

@@ -15,11 +15,11 @@
 
 /* Why the node has stopped taking part. */
 struct health_tracker_stop {
-    bool files_lost; /* poisoned, and the directory no longer holds what the state machine has applied */
+    bool files_lost; /* halted, and the directory no longer holds what the state machine has applied */
     bool restart_helps;
     struct dgraft_why why;
-    dgraft_time_ns poisoned_at_ns;
-    dgraft_time_ns resume_at_ns;  /* poisoned because the disk is full: when to check again; 0: it is not */
+    dgraft_time_ns halted_at_ns;
+    dgraft_time_ns resume_at_ns;  /* halted because the disk is full: when to check again; 0: it is not */
     uint64_t came_back;           /* how often it has resumed */
     dgraft_time_ns next_check_ns; /* when to check whether the directory still exists */
 };
@@ -228,12 +228,13 @@ enum driver_participation dgraft_health_tracker_participation(const struct healt
 
 /* Looks now and then whether the directory was deleted. Returns true and the cause if it was. */
 bool dgraft_health_tracker_finds_deletion(struct health_tracker *health_tracker, struct dgraft_why *why);
-/* Return an event if the disk has become short of space, or the state wrong, lost or not stored; and when that ends. */
+/* Return an event if the disk has become short of space, or the state diverged, lost or not stored; and when that
+ * ends. */
 bool dgraft_health_tracker_disk_event(struct health_tracker *health_tracker, struct dgraft_event *event);
 bool dgraft_health_tracker_reluctance_event(struct health_tracker *health_tracker, struct dgraft_event *event);
-/* As dgraft_driver_poison and dgraft_driver_lose_files. They return whether the node took part until now: then the core
+/* As dgraft_driver_halt and dgraft_driver_lose_files. They return whether the node took part until now: then the core
  * must be told. */
-bool dgraft_health_tracker_poison(struct health_tracker *health_tracker, const struct dgraft_why *why);
+bool dgraft_health_tracker_halt(struct health_tracker *health_tracker, const struct dgraft_why *why);
 bool dgraft_health_tracker_lose_files(struct health_tracker *health_tracker, const struct dgraft_why *why);
 /* Returns whether a node whose disk ran full has space again. No other thread may be using the storage. */
 bool dgraft_health_tracker_may_resume(struct health_tracker *health_tracker);

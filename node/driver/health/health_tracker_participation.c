@@ -64,7 +64,7 @@ bool dgraft_health_tracker_is_removed(const struct health_tracker *health_tracke
 
 enum driver_participation dgraft_health_tracker_participation(const struct health_tracker *health_tracker)
 {
-    if (health_tracker->base->health.poisoned && health_tracker->stop.resume_at_ns == 0) {
+    if (health_tracker->base->health.halted && health_tracker->stop.resume_at_ns == 0) {
         return PARTICIPATION_STOPPED;
     }
     return dgraft_health_tracker_is_removed(health_tracker) ? PARTICIPATION_REMOVED : PARTICIPATION_ACTIVE;

@@ -1,6 +1,6 @@
 /* Notes why a node stops, and when it may resume. Tells when its disk or its state makes it unfit to lead.
  *
- *   takes part --a write fails--> poisoned, for good
+ *   takes part --a write fails--> halted, for good
  *       |   ^
  *       |   +------------------- the storage is opened again: START, with what is applied kept
  *       |                                          ^
@@ -17,7 +17,7 @@
 
 #define CAUSE_BYTES_MAX 350u /* leaves space for DGRAFT_ADVICE_LAST_COPY */
 
-/* Everything acknowledged would then be lost when the process ends. A node that is poisoned already checks, too,
+/* Everything acknowledged would then be lost when the process ends. A node that has halted already checks, too,
  * because it has advised a restart. */
 bool dgraft_health_tracker_finds_deletion(struct health_tracker *health_tracker, struct dgraft_why *why)
 {
@@ -45,7 +45,7 @@ bool dgraft_health_tracker_disk_event(struct health_tracker *health_tracker, str
 
 bool dgraft_health_tracker_reluctance_event(struct health_tracker *health_tracker, struct dgraft_event *event)
 {
-    const bool reluctant = health_tracker->applier->checkpoints.wrong_from != 0 ||
+    const bool reluctant = health_tracker->applier->checkpoints.diverged_from != 0 ||
                            (health_tracker->base->health.save_failed && dgraft_log_is_exhausted(health_tracker->log)) ||
                            (health_tracker->snapshot.hangs && health_tracker->base->options.core.write_stall_ns != 0) ||
                            dgraft_applier_rebuilds(health_tracker->applier) ||
@@ -73,7 +73,7 @@ static enum stop_cause find_stop_cause(const struct health_tracker *health_track
     if (health_tracker->stop.files_lost) {
         return STOP_FILES_LOST;
     }
-    if (health_tracker->base->health.poisoned) {
+    if (health_tracker->base->health.halted) {
         return STOP_WHILE_STOPPED;
     }
     if (core->poisoned) {
@@ -102,13 +102,13 @@ static void log_stop(struct base *base, const struct dgraft_why *why, enum troub
 static bool stop_taking_part(struct health_tracker *health_tracker, const struct dgraft_why *why)
 {
     struct base *base = health_tracker->base;
-    const bool took_part = !base->health.poisoned;
+    const bool took_part = !base->health.halted;
     struct dgraft_core_status core;
 
     dgraft_core_status(base->core, &core);
     const enum stop_cause cause = find_stop_cause(health_tracker, &core);
     if (took_part) {
-        health_tracker->stop.poisoned_at_ns = base->now_ns;
+        health_tracker->stop.halted_at_ns = base->now_ns;
     }
 
     dgraft_health_stop(base);
@@ -142,12 +142,12 @@ bool dgraft_health_tracker_lose_files(struct health_tracker *health_tracker, con
     return stop_taking_part(health_tracker, &lost);
 }
 
-bool dgraft_health_tracker_poison(struct health_tracker *health_tracker, const struct dgraft_why *why)
+bool dgraft_health_tracker_halt(struct health_tracker *health_tracker, const struct dgraft_why *why)
 {
     if (why->code == DGRAFT_STATUS_NOT_FOUND) {
         return dgraft_health_tracker_lose_files(health_tracker, why);
     }
-    const bool stopped_for_good = health_tracker->base->health.poisoned && health_tracker->stop.resume_at_ns == 0;
+    const bool stopped_for_good = health_tracker->base->health.halted && health_tracker->stop.resume_at_ns == 0;
     return !stopped_for_good && stop_taking_part(health_tracker, why);
 }
 
@@ -163,7 +163,7 @@ bool dgraft_health_tracker_may_resume(struct health_tracker *health_tracker)
 
 void dgraft_health_tracker_note_restart(struct health_tracker *health_tracker)
 {
-    if (!health_tracker->base->health.poisoned) {
+    if (!health_tracker->base->health.halted) {
         health_tracker->stop.resume_at_ns = 0;
     }
 }
@@ -190,5 +190,5 @@ bool dgraft_health_tracker_end_resume(struct health_tracker *health_tracker, enu
 const char *dgraft_health_tracker_check(const struct health_tracker *health_tracker)
 {
     const bool waits = health_tracker->stop.resume_at_ns != 0;
-    return !waits || health_tracker->base->health.poisoned ? NULL : "only a node that has stopped waits to resume";
+    return !waits || health_tracker->base->health.halted ? NULL : "only a node that has stopped waits to resume";
 }

@@ -76,7 +76,7 @@ void dgraft_health_tracker_end_check(struct health_tracker *health_tracker, cons
     dgraft_health_tracker_watch_leader(health_tracker, status, passed_ns);
     const struct own_notices notices = {.unheard = health_tracker->stalls.unheard,
                                         .unfit = dgraft_node_set_has(status->unfit, status->identity.node),
-                                        .wrong = status->wrong_from != 0};
+                                        .diverged = status->wrong_from != 0};
     dgraft_peers_send_notices(health_tracker->peers, &notices);
     log_health(health_tracker, status, passed_ns);
     dgraft_health_tracker_log_slowness(health_tracker);

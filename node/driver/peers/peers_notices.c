@@ -1,4 +1,4 @@
-/* Tells other nodes what they cannot see themselves: that this node cannot store or vote, or has a wrong state;
+/* Tells other nodes what they cannot see themselves: that this node cannot store or vote, or has a diverged state;
  * and, as the leader, that it does not hear them, or that they are no members.
  *
  * Notices are bits of an ABOUT. A notice is repeated while it holds, and a healthy cluster sends none. */
@@ -9,7 +9,7 @@
 #define NOTICE_UNHEARD  0x40u
 #define NOTICE_REMOVED  0x60u
 #define NOTICE_STANDING 0x60u /* their mask */
-#define NOTICE_WRONG    0x80u
+#define NOTICE_DIVERGED 0x80u
 
 /* A notice counts for half the silence limit, and is sent this often in that time. */
 #define REPEATS 5u
@@ -27,14 +27,14 @@ uint32_t dgraft_peers_notices_for(const struct peers *peers, dgraft_node_id id)
         return base->leads && peers->members.index <= base->commit ? NOTICE_REMOVED : 0;
     }
     const uint32_t standing = dgraft_node_set_has(own->unheard, id) ? NOTICE_UNHEARD : own->unfit ? NOTICE_UNFIT : 0;
-    return standing | (own->wrong ? NOTICE_WRONG : 0);
+    return standing | (own->diverged ? NOTICE_DIVERGED : 0);
 }
 
-/* Returns whether a member has stopped repeating that its state is wrong. It must be asked, because it is either down or
- * right again. */
+/* Returns whether a member has stopped repeating that its state has diverged. It must be asked, because it is either
+ * down or right again. */
 static bool may_be_withdrawn(const struct peers *peers, dgraft_node_id id)
 {
-    return dgraft_peers_says_wrong(peers, id) &&
+    return dgraft_peers_says_diverged(peers, id) &&
            peers->base->now_ns >= peers->of[id].notices.received_at_ns + valid_ns(peers) / 2;
 }
 
@@ -58,7 +58,7 @@ void dgraft_peers_send_notices(struct peers *peers, const struct own_notices *ow
 
 void dgraft_peers_take_notices(struct peers *peers, dgraft_node_id id, const struct dgraft_about *about)
 {
-    peers->of[id].notices.received = (uint32_t)about->understands & (NOTICE_STANDING | NOTICE_WRONG);
+    peers->of[id].notices.received = (uint32_t)about->understands & (NOTICE_STANDING | NOTICE_DIVERGED);
     peers->of[id].notices.received_at_ns = peers->base->now_ns;
 }
 
@@ -89,9 +89,9 @@ dgraft_node_set dgraft_peers_unfit(const struct peers *peers)
 }
 
 /* This notice does not expire, because a member that is down keeps its state. Its next ABOUT replaces it. */
-bool dgraft_peers_says_wrong(const struct peers *peers, dgraft_node_id id)
+bool dgraft_peers_says_diverged(const struct peers *peers, dgraft_node_id id)
 {
-    return (peers->of[id].notices.received & NOTICE_WRONG) != 0;
+    return (peers->of[id].notices.received & NOTICE_DIVERGED) != 0;
 }
 
 static bool is_unfit_or_short(const struct peers *peers, dgraft_node_id id)
@@ -110,7 +110,7 @@ bool dgraft_peers_would_all_lead(const struct peers *peers)
 {
     for (uint32_t i = 0; i < peers->members.now.count; i++) {
         const dgraft_node_id id = peers->members.now.items[i].id;
-        if (is_unfit_or_short(peers, id) || dgraft_peers_says_wrong(peers, id)) {
+        if (is_unfit_or_short(peers, id) || dgraft_peers_says_diverged(peers, id)) {
             return false;
         }
     }

@@ -24,7 +24,7 @@ enum backup_method {
     BACKUP_FROM_DISK = 1,   /* a snapshot is written to the disk first; it can be read in any order */
     BACKUP_FROM_MEMORY = 2, /* needs no disk space; a machine without a `stream` needs memory for a copy of its state */
     BACKUP_LAST_COPY = 3,   /* as FROM_MEMORY, of whatever a node that has stopped taking part had applied */
-    BACKUP_EVEN_WRONG = 4   /* FROM_MEMORY or LAST_COPY, whichever applies, although the state is known to be wrong */
+    BACKUP_EVEN_DIVERGED = 4 /* FROM_MEMORY or LAST_COPY, whichever applies, although the state has diverged */
 };
 
 struct backup_piece {
@@ -44,7 +44,7 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_driver_backup_begin(struct dgraft_driv
 
 /* Reads a piece. Returns OK; BUSY: not yet; NOT_LEADER: no leader has confirmed that this node is up to date, so begin
  * another backup; GONE: it is not kept any more; IO: this method fails on this node; MISUSE: a backup from memory was
- * not read in order; DAMAGED: the state is wrong. The loop waits while the disk is read, so ask for little. */
+ * not read in order; DAMAGED: the state has diverged. The loop waits while the disk is read, so ask for little. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_driver_backup_read(struct dgraft_driver *driver, uint64_t id,
                                                              struct backup_piece *piece, struct dgraft_why *why);
 

@@ -1,6 +1,6 @@
 /* Remembers that a state cannot be trusted, and keeps it from spreading (docs/decisions/0020-quarantine.md).
  *
- * Invariants: there is a stage only while the state is wrong. While no job is under way, the marks name the suspect
+ * Invariants: there is a stage only while the state has diverged. While no job is under way, the marks name the suspect
  * snapshots, or their write has failed.
  *
  *   the state was         a start then       until                              the mark
@@ -9,9 +9,9 @@
  *   loaded wrongly        loads again        a load gives the saved digest      lost.mark
  *   reported as lost      loads again        the same, or it is cleared         lost.mark, then rebuilt.mark
  *
- * A snapshot is suspect if it may hold a wrong state. Its header says so, or only suspect.mark in an older
- * directory. It is neither backed up nor sent. One from a trusted member stays trusted beside a wrong state that was not loaded from
- * it. A suspect one makes any state suspect, because it has the sessions, too.
+ * A snapshot is suspect if it may hold a diverged state. Its header says so, or only suspect.mark in an older
+ * directory. It is neither backed up nor sent. One from a trusted member stays trusted beside a diverged state that was
+ * not loaded from it. A suspect one makes any state suspect, because it has the sessions, too.
  *
  * The snapshot that was the newest when the fault became known is kept, with the log after it: from these a corrected
  * program gets the right state. Only when the log grows too long is another one made, and the kept one set aside. */
@@ -24,7 +24,7 @@
 
 enum quarantine_stage {
     QUARANTINE_NONE = 0,
-    QUARANTINE_KEEPS,  /* the state is wrong, and no snapshot is made */
+    QUARANTINE_KEEPS,  /* the state has diverged, and no snapshot is made */
     QUARANTINE_YIELDS, /* one may be made, and the kept one is then set aside */
     QUARANTINE_SAVES   /* that is done, and the newest one is suspect */
 };
@@ -59,7 +59,7 @@ struct quarantine {
     struct log *log;
     struct peers *peers;
     struct jobs *jobs;
-    struct applier *applier; /* knows from which entry on the state is wrong */
+    struct applier *applier; /* knows from which entry on the state has diverged */
     enum quarantine_stage stage;
     struct suspect_snapshots suspects;
     struct quarantine_markers markers;
@@ -80,7 +80,7 @@ struct quarantine_saves {
 enum quarantine_demand {
     QUARANTINE_DEMANDS_NOTHING,
     QUARANTINE_DEMANDS_SAVE, /* the state is right again, and must replace a suspect snapshot */
-    QUARANTINE_DEMANDS_ABORT /* the snapshot that is being made has a wrong state */
+    QUARANTINE_DEMANDS_ABORT /* the snapshot that is being made has a diverged state */
 };
 
 /* quarantine.c */
@@ -96,15 +96,15 @@ void dgraft_quarantine_suspect(struct quarantine *quarantine, dgraft_index index
 /* Called when the state was cleared, was taken from the newest snapshot, or goes on from it: distrusts it if it may be
  * wrong, or go wrong again. */
 void dgraft_quarantine_note_loaded(struct quarantine *quarantine);
-/* Returns whether no snapshot is made, because the state is wrong. */
+/* Returns whether no snapshot is made, because the state has diverged. */
 bool dgraft_quarantine_holds(const struct quarantine *quarantine);
-/* Returns whether the newest snapshot may hold a wrong state. */
+/* Returns whether the newest snapshot may hold a diverged state. */
 bool dgraft_quarantine_withholds(const struct quarantine *quarantine);
 /* Returns whether it must not be sent. That also holds if its load has differed: `save` may have the bug. */
 bool dgraft_quarantine_forbids_sending(const struct quarantine *quarantine);
 /* A chore, before a snapshot may begin: begins or ends the quarantine. */
 enum quarantine_demand dgraft_quarantine_tick(struct quarantine *quarantine, const struct quarantine_saves *saves);
-/* Follows it, when its demand is met: allows a snapshot of the wrong state if there is no other way. */
+/* Follows it, when its demand is met: allows a snapshot of the diverged state if there is no other way. */
 void dgraft_quarantine_yield_if_due(struct quarantine *quarantine, const struct quarantine_saves *saves);
 
 /* quarantine_publish.c */

@@ -6,12 +6,12 @@
 #include <errno.h>
 #include <string.h>
 
-static bool is_wrong(const struct quarantine *quarantine)
+static bool has_diverged(const struct quarantine *quarantine)
 {
-    return quarantine->applier->checkpoints.wrong_from != 0;
+    return quarantine->applier->checkpoints.diverged_from != 0;
 }
 
-/* After a start, the state may be wrong before the entry that the mark names. */
+/* After a start, the state may have diverged before the entry that the mark names. */
 static void suspect_draft(struct quarantine *quarantine, dgraft_index index)
 {
     dgraft_quarantine_suspect(quarantine, index);
@@ -20,7 +20,7 @@ static void suspect_draft(struct quarantine *quarantine, dgraft_index index)
 
 void dgraft_quarantine_begin_save(struct quarantine *quarantine, dgraft_index index)
 {
-    if (is_wrong(quarantine)) {
+    if (has_diverged(quarantine)) {
         suspect_draft(quarantine, index);
     }
 }
@@ -58,11 +58,11 @@ static bool plan_verify(struct quarantine *quarantine, dgraft_index draft)
     return true;
 }
 
-/* Returns the mark of a wrong state that goes on beside this trusted snapshot. */
+/* Returns the mark of a diverged state that goes on beside this trusted snapshot. */
 static struct suspect_snapshots suspects_after(const struct quarantine *quarantine, dgraft_index trusted)
 {
     const struct suspect_snapshots *suspects = &quarantine->suspects;
-    if (!is_wrong(quarantine) || suspects->first == 0) {
+    if (!has_diverged(quarantine) || suspects->first == 0) {
         return (struct suspect_snapshots){0, 0};
     }
     return (struct suspect_snapshots){trusted + 1, dgraft_max(trusted, suspects->last)};
@@ -72,8 +72,8 @@ static struct suspect_snapshots suspects_after(const struct quarantine *quaranti
 bool dgraft_quarantine_prepare_own(struct quarantine *quarantine, dgraft_index index)
 {
     const bool may_have_error =
-        index >= quarantine->applier->checkpoints.wrong_from || dgraft_suspects_have(&quarantine->suspects, index);
-    const bool suspect = is_wrong(quarantine) && may_have_error;
+        index >= quarantine->applier->checkpoints.diverged_from || dgraft_suspects_have(&quarantine->suspects, index);
+    const bool suspect = has_diverged(quarantine) && may_have_error;
     const bool is_routine = quarantine->stage == QUARANTINE_SAVES;
     const bool sets_aside = suspect && !is_routine && index > dgraft_quarantine_newest(quarantine);
     if (sets_aside && plan_verify(quarantine, index)) {
@@ -139,7 +139,7 @@ void dgraft_quarantine_end_publish(struct quarantine *quarantine, dgraft_index r
     const dgraft_index newest = dgraft_quarantine_newest(quarantine);
     quarantine->markers.header = publish->suspect ? newest : 0;
     quarantine->unloaded = publish->which == DGRAFT_SNAPSHOT_RECEIVED ? newest : 0;
-    if (!publish->suspect && (!is_wrong(quarantine) || quarantine->unloaded != 0)) {
+    if (!publish->suspect && (!has_diverged(quarantine) || quarantine->unloaded != 0)) {
         quarantine->suspects = suspects_after(quarantine, newest);
     }
     if (quarantine->stage >= QUARANTINE_YIELDS) { /* a trusted snapshot is the new one to keep */

@@ -21,7 +21,7 @@ void dgraft_scrubber_open(struct scrubber *scrubber, struct snapshotter *snapsho
 static bool scrubs(const struct scrubber *scrubber)
 {
     const struct base *base = scrubber->base;
-    return base->options.scrub_bytes_per_s != 0 && !base->health.poisoned && !base->closing &&
+    return base->options.scrub_bytes_per_s != 0 && !base->health.halted && !base->closing &&
            !base->health.damage.reported && !base->health.reopen_wanted;
 }
 

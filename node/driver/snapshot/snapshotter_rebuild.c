@@ -37,7 +37,7 @@ static bool must_wait(const struct snapshotter *snapshotter, const struct dgraft
     if (applier->awaited != 0) {
         return true; /* the same if that state is ahead of the log */
     }
-    if (base->health.poisoned || atomic_load(&snapshotter->making.stopped)) {
+    if (base->health.halted || atomic_load(&snapshotter->making.stopped)) {
         return true; /* the node has stopped, or is closing */
     }
     if (base->now_ns < applier->rebuild.at_ns) {

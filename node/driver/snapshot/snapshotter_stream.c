@@ -60,7 +60,7 @@ const char *dgraft_backup_stream_begin(struct snapshotter *snapshotter, struct s
     const dgraft_term term = dgraft_log_term_at(snapshotter->log, applier->applied);
     dgraft_core_status(snapshotter->base->core, &core);
     stream->snapshot.position = (struct dgraft_position){applier->applied, term != 0 ? term : core.term};
-    stream->trust = applier->checkpoints.wrong_from != 0 ? SNAPSHOT_SUSPECT : SNAPSHOT_TRUSTED;
+    stream->trust = applier->checkpoints.diverged_from != 0 ? SNAPSHOT_SUSPECT : SNAPSHOT_TRUSTED;
     stream->hash = XXH3_createState();
     struct sessions sessions = applier->sessions; /* a view */
     sessions.saved = digest;

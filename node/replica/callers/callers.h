@@ -3,7 +3,7 @@
  *   callers.c            receives a request, or its repetition
  *   callers_decisions.c  decides what becomes of it
  *   callers_program.c    calls `accept` and `query`
- *   callers_waiting.c    keeps a question that `query` has postponed
+ *   callers_waiting.c    keeps a query that `query` has postponed
  *   callers_sessions.c   proposes it, and makes room for sessions
  *   callers_answers.c    answers it
  *   callers_pool.c       the requests under way, and their limits
@@ -30,7 +30,7 @@
 #include "node/state/sessions.h"
 
 #define CALLER_REQUESTS_MAX     8192u
-#define CALLER_WAITER_BYTES_MAX 4096u /* a larger question is not kept, and runs only when it is repeated */
+#define CALLER_WAITER_BYTES_MAX 4096u /* a larger query is not kept, and runs only when it is repeated */
 #define CALLER_BYTES_MAX        ((size_t)64 * 1024 * 1024)  /* of their payloads together */
 #define CALLER_HELD_BYTES_MAX   ((size_t)128 * 1024 * 1024) /* of the answers that wait for the sender */
 #define CALLER_SESSIONS_MAX     2048u
@@ -42,9 +42,9 @@
 struct caller_request {
     struct dgraft_replica *replica;
     struct reply to;       /* names the request. Without an address, this member closes an idle session */
-    struct iovec bytes;    /* a copy of the command or question */
+    struct iovec bytes;    /* a copy of the command or query */
     uint32_t version;      /* that a command is meant for */
-    uint32_t timeout_ms;   /* of a question; 0: its caller cannot wait */
+    uint32_t timeout_ms;   /* of a query; 0: its caller cannot wait */
     dgraft_term term;      /* in which this member led when it last decided about the request */
     bool is_rejected;      /* by the program, and `reply` has the reason */
     bool is_held;          /* it is done, and `bytes` has an answer for which the sender had no room */
@@ -87,7 +87,7 @@ struct callers {
     dgraft_index aging;            /* the next one, */
     dgraft_time_ns aging_since_ns; /* which was applied by then */
     struct caller_list ready;      /* for `accept` */
-    struct caller_list questions;  /* for `query`, by age: a question that waits here for long signals an overload */
+    struct caller_list queries;    /* for `query`, by age: a query that waits here for long signals an overload */
     struct caller_list answered;   /* by `query` */
     struct caller_list held;
     size_t held_bytes;
@@ -117,7 +117,7 @@ static inline bool dgraft_callers_is_eviction(const struct caller_request *reque
 /* Returns whether dgraft_callers_deliver has work. */
 static inline bool dgraft_callers_has_ready(const struct callers *callers)
 {
-    return callers->ready.first != NULL || callers->questions.first != NULL || callers->waiters.round.first != NULL;
+    return callers->ready.first != NULL || callers->queries.first != NULL || callers->waiters.round.first != NULL;
 }
 
 /* Nobody knows whether `apply` will publish, so a program needs no callback to have callers. */
@@ -155,7 +155,7 @@ void dgraft_callers_take_reply(struct callers *callers, const struct dgraft_appl
 
 /* callers_waiting.c */
 
-/* Takes a question whose first run has postponed it. */
+/* Takes a query whose first run has postponed it. */
 void dgraft_callers_begin_wait(struct caller_request *request);
 /* Sends the waiters away if this member can no longer answer them, and begins a round if one is due. */
 void dgraft_callers_watch_waiters(struct dgraft_replica *replica, const struct dgraft_driver *driver);
@@ -178,7 +178,7 @@ void dgraft_callers_count_sessions(struct callers *callers, struct dgraft_driver
 /* Counts an answer for the metrics. */
 void dgraft_callers_count(struct dgraft_driver *driver, uint32_t kind, enum caller_outcome outcome);
 void dgraft_callers_time(const struct dgraft_replica *replica, enum callback_kind kind, dgraft_time_ns took_ns);
-/* Says that a question is postponed, and keeps the request. */
+/* Says that a query is postponed, and keeps the request. */
 void dgraft_callers_say_not_yet(const struct caller_request *request);
 /* Sends OK, and keeps the request. Returns false if the sender has no room for so large an answer now. */
 bool dgraft_callers_try_answer(const struct caller_request *request, const void *bytes, size_t size);

@@ -51,24 +51,24 @@ static void deliver_commands(struct dgraft_replica *replica)
     dgraft_callers_time(replica, CALLBACK_ACCEPT, took_ns);
 }
 
-/* Questions run in order while the oldest one is still repeated. Otherwise the queue is longer than callers wait, and
+/* Queries run in order while the oldest one is still repeated. Otherwise the queue is longer than callers wait, and
  * the newest one is most likely to be of use. The oldest one then stays in place, as the sign that the overload lasts.
- * Returns NULL if no question is left. */
-static struct caller_request *pop_next_question(struct caller_list *questions, dgraft_time_ns now_ns)
+ * Returns NULL if no query is left. */
+static struct caller_request *pop_next_query(struct caller_list *queries, dgraft_time_ns now_ns)
 {
-    while (questions->first != NULL && now_ns > questions->first->heard_at_ns + CALLER_ABANDONED_NS) {
-        dgraft_callers_release(dgraft_callers_pop(questions));
+    while (queries->first != NULL && now_ns > queries->first->heard_at_ns + CALLER_ABANDONED_NS) {
+        dgraft_callers_release(dgraft_callers_pop(queries));
     }
-    if (questions->first != NULL && now_ns > questions->first->heard_at_ns + OVERDUE_NS) {
-        return dgraft_callers_pop_last(questions);
+    if (queries->first != NULL && now_ns > queries->first->heard_at_ns + OVERDUE_NS) {
+        return dgraft_callers_pop_last(queries);
     }
-    return dgraft_callers_pop(questions);
+    return dgraft_callers_pop(queries);
 }
 
-static void deliver_questions(struct dgraft_replica *replica, void (*query)(struct caller_request *request))
+static void deliver_queries(struct dgraft_replica *replica, void (*query)(struct caller_request *request))
 {
     struct callers *callers = replica->callers;
-    if (callers->questions.first == NULL) {
+    if (callers->queries.first == NULL) {
         return;
     }
 
@@ -76,7 +76,7 @@ static void deliver_questions(struct dgraft_replica *replica, void (*query)(stru
     dgraft_time_ns took_ns = 0;
     size_t answered_bytes = 0;
     do {
-        struct caller_request *request = pop_next_question(&callers->questions, began_ns);
+        struct caller_request *request = pop_next_query(&callers->queries, began_ns);
         if (request == NULL) {
             break;
         }
@@ -94,7 +94,7 @@ static void deliver_questions(struct dgraft_replica *replica, void (*query)(stru
 void dgraft_callers_deliver(struct dgraft_replica *replica, void (*query)(struct caller_request *request))
 {
     deliver_commands(replica);
-    deliver_questions(replica, query);
+    deliver_queries(replica, query);
     dgraft_callers_run_waiters(replica, query);
 }
 

@@ -1,4 +1,4 @@
-/* Keeps the questions that `query` has postponed, and runs them again in *rounds* (callers.h).
+/* Keeps the queries that `query` has postponed, and runs them again in *rounds* (callers.h).
  *
  * A round runs every waiter, so no change of the state can be missed. It needs no further read: the first run followed a
  * confirmed one, and the state has only moved on since, even if this member has been deposed. */
@@ -15,7 +15,7 @@ static void set_waiting(struct caller_request *request, bool is_waiting)
     struct caller_waiters *waiters = &request->replica->callers->waiters;
     request->is_waiting = is_waiting;
     waiters->count = is_waiting ? waiters->count + 1 : waiters->count - 1;
-    atomic_store(&dgraft_driver_recorded(request->to.driver)->questions_waiting, waiters->count);
+    atomic_store(&dgraft_driver_recorded(request->to.driver)->queries_waiting, waiters->count);
 }
 
 /* A member that leads in another term, or rebuilds its state, names nobody: the caller finds it again. */

@@ -115,7 +115,7 @@ Test(adopting, refuses_parts_that_are_not_where_the_config_has_them)
 Test(adopting, refuses_flags_that_are_neither_true_nor_false)
 {
     REFUSED(open_new, set_byte(&core->started, 2));
-    REFUSED(open_new, set_byte(&core->poisoned, 2));
+    REFUSED(open_new, set_byte(&core->halted, 2));
     REFUSED(open_new, set_byte(&core->requests_due, 2));
     REFUSED(open_block, set_byte(&core->grant_due, 2));
     REFUSED(open_new, set_byte(&core->ack_due, 255));

@@ -67,7 +67,7 @@ Test(rules_between_steps, each_can_be_broken)
                 "writes in progress ascend in number and term, and end within the log");
     BREAK_STATE(core->writes_count = 0, "every write that is not durable is in progress");
     BREAK_STATE(core->leader = 2, "a node follows itself exactly when it leads");
-    BREAK_STATE(core->poisoned = true, "only a sound voter campaigns, and leads but for its own removal");
+    BREAK_STATE(core->halted = true, "only a sound voter campaigns, and leads but for its own removal");
     BREAK_STATE(core->vote = core->written_vote = 2, "a candidate or leader has its own vote");
     BREAK_STATE(core->role = DGRAFT_ROLE_FOLLOWER; core->leader = 0, "reads wait where a leader is known");
     BREAK_STATE(core->role = DGRAFT_ROLE_CANDIDATE; core->leader = 2;
@@ -124,7 +124,7 @@ Test(rules_of_a_step, each_can_be_broken)
     BREAK_CHANGE(after->durable_term = 2, "the term never falls");
     BREAK_CHANGE(after->vote = 2, "a vote is given once in a term");
     BREAK_CHANGE(after->now_ns--, "time does not run back");
-    BREAK_CHANGE(before->poisoned = true, "a halted node stays halted");
+    BREAK_CHANGE(before->halted = true, "a halted node stays halted");
     BREAK_CHANGE(after->role = DGRAFT_ROLE_PRE_CANDIDATE, "roles change only along the diagram");
     BREAK_CHANGE(after->role = DGRAFT_ROLE_CANDIDATE, "roles change only along the diagram");
     BREAK_CHANGE(before->role = DGRAFT_ROLE_FOLLOWER, "roles change only along the diagram");

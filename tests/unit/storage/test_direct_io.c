@@ -234,7 +234,7 @@ Test(direct_writes, pause_while_the_log_is_being_read)
     end();
 }
 
-Test(direct_writes, that_fail_poison_the_storage_and_lose_nothing_earlier)
+Test(direct_writes, that_fail_halt_the_storage_and_lose_nothing_earlier)
 {
     make(DGRAFT_FS_DIRECT_BYTES);
     cr_assert(roll(900000));

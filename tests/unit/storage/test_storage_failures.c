@@ -14,7 +14,7 @@ enum { ROWS_MAX = 128, CELL_BYTES = 256 };
 /* What is declared of a failing call: some of these. */
 enum outcome {
     OUTCOME_REFUSES = 1, /* the operation returns what the error means; nothing else has changed */
-    OUTCOME_POISONS = 2, /* nothing is acknowledged any more */
+    OUTCOME_HALTS = 2,   /* nothing is acknowledged any more */
     OUTCOME_NO_HARM = 4  /* the operation returns OK, or goes on later */
 };
 
@@ -65,7 +65,7 @@ static void read_table(void)
             continue;
         }
         row->outcomes = strstr(outcome, "refuses") != NULL ? OUTCOME_REFUSES : 0;
-        row->outcomes |= strstr(outcome, "poisons") != NULL ? OUTCOME_POISONS : 0;
+        row->outcomes |= strstr(outcome, "halts") != NULL ? OUTCOME_HALTS : 0;
         row->outcomes |= strstr(outcome, "no harm") != NULL ? OUTCOME_NO_HARM : 0;
         row_count += row->outcomes != 0;
     }
@@ -231,7 +231,7 @@ static void starts_well(struct fault *fault)
     memory_fs_free(cold);
 }
 
-/* Goes on with the storage that the failure left: a poisoned one takes nothing, any other one does. */
+/* Goes on with the storage that the failure left: a halted one takes nothing, any other one does. */
 static void goes_on(struct fault *fault)
 {
     struct scene *scene = fault->scene;
@@ -241,7 +241,7 @@ static void goes_on(struct fault *fault)
         return;
     }
     const enum dgraft_status status = write_more(scene->storage, &scene->log);
-    if (fault->outcome == OUTCOME_POISONS) {
+    if (fault->outcome == OUTCOME_HALTS) {
         struct dgraft_storage *storage = scene->storage;
         const struct dgraft_storage_write save = {.state = true, .term = 30};
         cr_assert_eq(status, DGRAFT_STATUS_POISONED, "%s: then a write is %s", text, dgraft_status_name(status));
@@ -285,7 +285,7 @@ static enum outcome observe(struct fault *fault)
         scene->after = scene->log;
     }
     if (fault->status == DGRAFT_STATUS_POISONED) {
-        return OUTCOME_POISONS;
+        return OUTCOME_HALTS;
     }
     /* Whoever reads a log may be told no more than that it cannot be read. */
     const bool reads = strcmp(fault->operation.words, "read") == 0 && fault->status == DGRAFT_STATUS_IO;

@@ -87,7 +87,7 @@ bool cli_stub_find_replica(const char *path, char replica[PATH_MAX])
                " serve --as-owner --directory-lost DATABASE` (without the old " CLI_STUB_REPLICA_NAME "/)",            \
     .rescue = "`" CLI_STUB_PROGRAM " restore DATABASE NEW --accept-loss`",                                             \
     .restore = "`" CLI_STUB_PROGRAM " restore`", .restore_to = "`" CLI_STUB_PROGRAM " restore DATABASE NEW --to ",     \
-    .restore_wrong = "give a `raftctl backup --force` to `" CLI_STUB_PROGRAM " restore --accept-suspect`",             \
+    .restore_diverged = "give a `raftctl backup --force` to `" CLI_STUB_PROGRAM " restore --accept-suspect`",          \
     .add_member = "`raftctl member add`", .accept_loss = "--accept-loss", .accept_suspect = "--accept-suspect",        \
     .backup = "--backup", .limit = "--to", .last_index = "--to ", .skip = "--skip ", .directory = "the path",          \
     .retry = ""

@@ -51,7 +51,7 @@ static const char *fault_of(const struct status_row *best, uint64_t id, const st
     if (row == NULL) {
         return fault;
     }
-    if (row->poisoned != NULL || row->recovering) {
+    if (row->halted != NULL || row->recovering) {
         return "takes_no_part";
     }
     if (status_disk_hangs(row)) {

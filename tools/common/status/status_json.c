@@ -57,7 +57,7 @@ bool status_release_is_supported(const json_t *status)
     return major > 0 || (major == 0 && minor >= STATUS_OLDEST_MINOR);
 }
 
-bool status_knows_wrong_state(const json_t *status)
+bool status_knows_diverged_state(const json_t *status)
 {
     const json_t *comparison = json_object_get(status, "comparison");
     const json_t *minority = json_object_get(json_object_get(comparison, "states"), "minority");

@@ -102,7 +102,7 @@ static bool leader_has_data_of(const struct status_check *check, const struct st
     const struct status_row *leader = check->out->best;
     const json_t *member = status_member_of(leader->json, row->node);
     const uint64_t lost_ms = status_since(json_object_get(row->json, "since"), "poisoned_ms");
-    if (!check->out->led || leader->poisoned != NULL || status_repairs(leader) || lost_ms == STATUS_UNKNOWN_MS ||
+    if (!check->out->led || leader->halted != NULL || status_repairs(leader) || lost_ms == STATUS_UNKNOWN_MS ||
         lost_ms < NOTICE_LOSS_MS) {
         return false;
     }
@@ -171,7 +171,7 @@ static void judge_leader(struct status_check *check)
     }
 
     bool fragile = false;
-    check->out->has_majority = leader->poisoned == NULL && !status_repairs(leader);
+    check->out->has_majority = leader->halted == NULL && !status_repairs(leader);
     for (unsigned group = 0; group < VOTERS_GROUPS; group++) {
         const struct voters *voters = &check->voters[group];
         fragile = fragile || (voters->all >= 3 && voters->good + voters->missed <= status_majority_of(voters));

@@ -47,7 +47,7 @@ enum status_severity {
     /* it runs at `server`, which is the address of `peer`, and not at its own `address` */                            \
     X(EXCHANGED, "exchanged_address", STATUS_CONFLICT, describe_exchanged)                                             \
     /* `message` and `fault` say why */                                                                                \
-    X(POISONED, "takes_no_part", STATUS_FAULT, describe_poisoned)                                                      \
+    X(HALTED, "takes_no_part", STATUS_FAULT, describe_halted)                                                          \
     /* its files are lost, and no other node is known to have its data */                                              \
     X(LAST_COPY, "last_copy", STATUS_FAULT, describe_last_copy)                                                        \
     /* its files are lost, but leader `peer` has its data */                                                           \

@@ -26,7 +26,7 @@ static const json_t *comparison_field(const struct status_row *row, const char *
     return json_object_get(json_object_get(row->json, "comparison"), name);
 }
 
-static bool knows_it_is_wrong(const struct status_row *row)
+static bool knows_it_has_diverged(const struct status_row *row)
 {
     return status_number(json_object_get(row->json, "health"), "wrong_from") != 0;
 }
@@ -36,7 +36,7 @@ bool status_doubts_own_state(const struct status_row *row)
     const json_t *why = json_object_get(row->json, "unhealthy_why");
     const bool is_listed =
         json_is_object(comparison_field(row, "states")) || json_is_integer(comparison_field(row, "load_differs"));
-    return (is_listed || knows_it_is_wrong(row)) && json_is_string(why) &&
+    return (is_listed || knows_it_has_diverged(row)) && json_is_string(why) &&
            json_equal(why, comparison_field(row, "why")) != 0;
 }
 
@@ -121,7 +121,7 @@ void status_judge_program(struct status_check *check)
                                                           .node = row->node,
                                                           .index = loaded,
                                                           .since_ms = STATUS_UNKNOWN_MS});
-        } else if (knows_it_is_wrong(row) &&
+        } else if (knows_it_has_diverged(row) &&
                    status_nodes_in(json_object_get(comparison_field(row, "states"), "minority")) == 0) {
             status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_UNHEALTHY,
                                                           .node = row->node,

@@ -132,7 +132,7 @@ void status_repair_print(const struct status_view *view, const struct status_row
     const json_t *damage = json_object_get(json_object_get(row->json, "repair"), "damage");
     size_t index;
     const json_t *stretch;
-    if (!status_repairs(row) || row->poisoned != NULL) {
+    if (!status_repairs(row) || row->halted != NULL) {
         return;
     }
     if (json_array_size(damage) == 0) {

@@ -7,7 +7,7 @@
 #include <string.h>
 
 /* The remedy is what follows `fault` in the node's sentence. If it does not begin so, all of it counts as advice. */
-void describe_poisoned(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
+void describe_halted(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
 {
     char text[1024];
     const size_t fault_bytes = cause->fault != NULL ? strlen(cause->fault) : 0;

@@ -12,13 +12,13 @@ struct backup {
     struct client_engine *client;
     dgraft_time_ns timeout_ns; /* for how long there may be no progress */
     char target[PATH_MAX];     /* FILE, or the file that it links to */
-    bool force;                /* a member with a wrong state may supply it */
+    bool force;                /* a member with a diverged state may supply it */
     bool shows_progress;       /* if standard error is a terminal */
     uint64_t bytes_max;        /* a larger one counts as a full disk */
     const char *path;          /* of `file` */
     int file;
-    uint64_t wrong_node; /* the one that did; 0: none */
-    bool is_in_doubt;    /* its state differs from that of another member */
+    uint64_t diverged_node; /* the one that did; 0: none */
+    bool is_in_doubt;       /* its state differs from that of another member */
     struct backup_contents contents;
     uint64_t last_copy_of; /* the node whose memory it is from, as a last resort; 0: it has every confirmed write */
     uint64_t newest_known; /* the highest commit index that any server has reported */

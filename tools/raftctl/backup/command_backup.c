@@ -163,7 +163,7 @@ static void print_json(FILE *stream, const struct backup *backup, const char *fi
     output_set_number(object, "bytes", contents->file_bytes);
     json_object_set_new(object, "keys", contents->has_keys ? output_number(contents->keys) : json_null());
     json_object_set_new(object, "confirmed", json_boolean(backup->last_copy_of == 0));
-    json_object_set_new(object, "wrong_state", json_boolean(backup->wrong_node != 0));
+    json_object_set_new(object, "wrong_state", json_boolean(backup->diverged_node != 0));
     output_print(stream, object, OUTPUT_LINE);
 }
 
@@ -183,9 +183,9 @@ static void report(const struct backup *backup, const struct arguments *argument
 {
     const struct backup_contents *contents = &backup->contents;
     (arguments->json ? print_json : print_text)(arguments->streams ? stderr : stdout, backup, arguments->file);
-    if (backup->wrong_node != 0) {
+    if (backup->diverged_node != 0) {
         (void)fprintf(stderr, "%s: warning: this is the state of node %" PRIu64 ", which has diverged\n",
-                      backup->program, backup->wrong_node);
+                      backup->program, backup->diverged_node);
     } else if (backup->is_in_doubt) {
         (void)fprintf(stderr, "%s: warning: the members' states differ, and no majority is known to have this one\n",
                       backup->program);

@@ -8,7 +8,7 @@
 
 struct call_options {
     struct client_options client;
-    const char *noun;    /* "command" or "question", for messages */
+    const char *noun;    /* "command" or "query", for messages */
     const char *text;    /* the argument; NULL or "-": standard input */
     const char *program; /* NULL: any */
     bool json;
@@ -25,7 +25,7 @@ struct call {
     uint8_t *buffer; /* has the bytes, if they were read */
 };
 
-/* Reads the command or question, and opens a caller. On failure prints a sentence to stderr, and returns false. */
+/* Reads the command or query, and opens a caller. On failure prints a sentence to stderr, and returns false. */
 bool call_open(const char *title, const struct call_options *options, struct call *call);
 void call_close(struct call *call);
 

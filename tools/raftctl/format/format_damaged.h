@@ -13,7 +13,7 @@ struct format_damaged {
     uint64_t mark;                   /* differs if other parts of it are intact */
     struct dgraft_position position; /* of its last entry */
     bool suspect;                    /* its header says so */
-    struct dgraft_why distrust;      /* unless its code is OK: why the intact snapshot may hold a wrong state */
+    struct dgraft_why distrust;      /* unless its code is OK: why the intact snapshot may hold a diverged state */
     struct dgraft_why why;
 };
 

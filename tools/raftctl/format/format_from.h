@@ -27,7 +27,7 @@ enum dgraft_status format_from(const struct format_from *what, struct dgraft_why
 /* Prints the last entry that was kept, and how the new log goes on. */
 void format_from_print_point(const struct format_from *what, const struct dgraft_stored_state *state);
 
-/* Decides about a source that may lack confirmed writes, or have a wrong state. Returns OK, or says how to go on. */
+/* Decides about a source that may lack confirmed writes, or have a diverged state. Returns OK, or says how to go on. */
 enum dgraft_status format_from_judge_doubts(const struct format_from *what, const struct dgraft_stored_state *state,
                                             const struct dgraft_why *doubts, struct dgraft_why *why);
 

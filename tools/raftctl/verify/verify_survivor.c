@@ -28,7 +28,7 @@ static bool ends_later(const struct verify_replica *replica, const struct verify
     return end.index != end_of(other).index ? end.index > end_of(other).index : other->backup && !replica->backup;
 }
 
-/* Returns whether a restore takes all of its entries, without an override for a wrong state. */
+/* Returns whether a restore takes all of its entries, without an override for a diverged state. */
 static bool is_fit(const struct verify_replica *replica)
 {
     const struct dgraft_verdict *verdict = &replica->verdict;

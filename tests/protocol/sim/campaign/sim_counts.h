@@ -21,7 +21,7 @@
     X(RESTART, "restarts")                                                                                             \
     X(PAUSE, "nodes paused")                                                                                           \
     X(DISK_STALL, "writes longer than an election timeout")                                                            \
-    X(POISONED, "nodes that stopped because their disk failed")                                                        \
+    X(HALTED, "nodes that stopped because their disk failed")                                                          \
     X(ELECTION, "leaders")                                                                                             \
     X(VOTE_GRANT, "votes granted on the wire")                                                                         \
     X(VOTE_REFUSE, "votes refused on the wire")                                                                        \

@@ -7,12 +7,12 @@
  *   sim_callers_balancer.c one address before all members, for callers that come by TCP
  *   sim_callers_busy.c     hundreds of calls in flight, and extra sessions
  *   sim_callers_clients.c  the callers, their host and their retries
- *   sim_callers_overload.c more questions than a slow `query` can answer
+ *   sim_callers_overload.c more queries than a slow `query` can answer
  *   sim_callers_program.c  `accept`, `query` and replies, and the rules for calls
  *   sim_callers_queue.c    asynchronous calls, for the busy and the steady caller
  *   sim_callers_recovery.c one lost datagram, and the eviction of idle and paused callers
  *   sim_callers_steady.c   calls at a fixed rate, with the rules of sim_steady.h
- *   sim_callers_waiting.c  questions that `query` postpones
+ *   sim_callers_waiting.c  queries that `query` postpones
  *
  * The state is the list of its commands, and I-ONCE holds for the callers' too. With I-CALL-DONE and I-CALL-READ, that
  * makes the history linearizable.
@@ -25,7 +25,7 @@
  *   I-CALL-READ     A query sees all commands that were applied anywhere when it began, and only committed ones.
  *   I-CALL-GIVEN-UP A retry is given up only after a crowd, or five minutes after the command ended as UNKNOWN.
  *   I-CALL-CROWD    A crowd stays within its share of the sessions, and ends no session of a member.
- *   I-CALL-ORDER    No question times out behind newer ones while the queue is shorter than its timeout.
+ *   I-CALL-ORDER    No query times out behind newer ones while the queue is shorter than its timeout.
  *   I-CALL-WAIT     A waiter is answered only if its condition holds, and no fault ends it before its timeout.
  *   L-CALL-WAIT     After the faults, a leader answers every waiter whose condition holds, and at once if it keeps it.
  *   L-CALL-OVERLOAD Under overload, most runs of `query` are for a caller that still waits.
@@ -46,7 +46,7 @@
 #define SIM_CALLERS_BALANCER          "10.0.0.9:8000"
 #define SIM_CALLERS_COUNT             4u
 #define SIM_CALLERS_THREADS           3u /* of each caller */
-#define SIM_CALLERS_WAITERS           2u /* further threads, whose questions wait */
+#define SIM_CALLERS_WAITERS           2u /* further threads, whose queries wait */
 #define SIM_CALLERS_WANTED_BYTES      4u
 #define SIM_CALLERS_COMMAND_BYTES_MAX 10000u
 #define SIM_CALLERS_BUSY_EVERY        5u /* seeds */
@@ -73,7 +73,7 @@ struct sim_callers_call {
     uint32_t reply_bytes;
     uint32_t must;           /* commands that were applied when it began */
     uint32_t wanted;         /* a waiter's condition: the state has so many commands; 0: it is no waiter */
-    uint64_t timeout_ns;     /* that the question names; 0: none, and its caller's applies */
+    uint64_t timeout_ns;     /* that the query names; 0: none, and its caller's applies */
     uint64_t holds_since_ns; /* when the leader was first seen to meet the condition */
     uint64_t begun_ns;
     uint64_t unknown_ns; /* when it first ended as UNKNOWN; 0: it has not */
@@ -184,8 +184,8 @@ void sim_callers_deliver(struct sim_life_world *world, dgraft_node_id from, cons
 /* sim_callers_overload.c */
 /* Call it after the faults. It does nothing without a leader that has the callbacks. Returns false after a finding. */
 bool sim_callers_survive_overload(struct sim_life_world *world, const struct sim_life_member *leader);
-/* In `query`: keeps the member busy if this is one of the slow questions. */
-void sim_callers_spend_time(struct sim_life_member *member, const uint8_t *question, size_t size);
+/* In `query`: keeps the member busy if this is one of the slow queries. */
+void sim_callers_spend_time(struct sim_life_member *member, const uint8_t *query, size_t size);
 
 /* sim_callers_recovery.c. Call the first four after the faults. They return false after a finding. */
 bool sim_callers_survive_losses(struct sim_life_world *world);
@@ -210,7 +210,7 @@ uint64_t sim_callers_steady_step(struct sim_steady_caller *caller);
 bool sim_callers_steady_loses(const struct sim_steady_caller *caller, uint32_t sender);
 
 /* sim_callers_waiting.c */
-/* Gives a question a condition and a timeout. */
+/* Gives a query a condition and a timeout. */
 void sim_callers_draw_waiter(const struct sim_callers_client *client, struct sim_callers_call *call);
 void sim_callers_check_waiter(struct sim_life_world *world, const struct sim_callers_call *call,
                               enum dgraft_replica_end end, const struct dgraft_replica_result *result);
@@ -220,7 +220,7 @@ bool sim_callers_watch_waiters(struct sim_life_world *world, const struct sim_li
 /* sim_callers_program.c */
 /* Adds the callbacks to the options of a member that starts. */
 void sim_callers_extend_program(struct sim_life_member *member, struct dgraft_replica_options *options);
-/* Writes a command or question of `call->size` bytes. */
+/* Writes a command or query of `call->size` bytes. */
 void sim_callers_write_call(const struct sim_callers_call *call, uint8_t *bytes);
 void sim_callers_check_datagram(const struct sim_life_member *sender, const uint8_t *bytes, size_t size);
 void sim_callers_check_end(struct sim_life_world *world, const struct sim_callers_call *call,

@@ -1,7 +1,7 @@
-/* More questions than a slow `query` can answer: I-CALL-ORDER and L-CALL-OVERLOAD (sim_callers.h).
+/* More queries than a slow `query` can answer: I-CALL-ORDER and L-CALL-OVERLOAD (sim_callers.h).
  *
  * An asker sends plain datagrams to the leader, and repeats them as callers of every version do. It asks its next
- * question when `query` has answered the last one, or after its timeout. The real callers go on meanwhile. */
+ * query when `query` has answered the last one, or after its timeout. The real callers go on meanwhile. */
 #include "node/driver/private/driver_private.h"
 #include "sim_callers.h"
 
@@ -11,15 +11,15 @@
 #define TIMEOUT_NS    NS_PER_S
 #define FIRST_WAIT_NS (150 * NS_PER_MS) /* for a repetition; then it doubles */
 #define STEP_NS       (10 * NS_PER_MS)
-#define ASKERS_FEW    25u  /* their questions take half of the timeout */
+#define ASKERS_FEW    25u  /* their queries take half of the timeout */
 #define ASKERS_MANY   100u /* twice the timeout */
 #define FEW_NS        (3 * NS_PER_S)
-#define BUILD_UP_NS   (6 * NS_PER_S) /* until the leader has seen that questions are abandoned */
+#define BUILD_UP_NS   (6 * NS_PER_S) /* until the leader has seen that queries are abandoned */
 #define OVERLOAD_NS   (6 * NS_PER_S)
 
-/* A question has this word, a reply size of 0 u32, its asker u32, and its sequence u64. */
+/* A query has this word, a reply size of 0 u32, its asker u32, and its sequence u64. */
 static const char slow_word[8] = "lengthy";
-enum { ASKER_AT = 12, SEQUENCE_AT = 16, QUESTION_BYTES = 24 };
+enum { ASKER_AT = 12, SEQUENCE_AT = 16, QUERY_BYTES = 24 };
 
 struct asker {
     uint64_t sequence;
@@ -36,15 +36,15 @@ struct sim_overload {
     uint32_t useful_runs; /* of `query`, for an asker that still waited */
 };
 
-void sim_callers_spend_time(struct sim_life_member *member, const uint8_t *question, size_t size)
+void sim_callers_spend_time(struct sim_life_member *member, const uint8_t *query, size_t size)
 {
     struct sim_overload *overload = member->world->callers->overload;
-    if (overload == NULL || size != QUESTION_BYTES || memcmp(question, slow_word, sizeof slow_word) != 0) {
+    if (overload == NULL || size != QUERY_BYTES || memcmp(query, slow_word, sizeof slow_word) != 0) {
         return;
     }
-    struct asker *asker = &overload->askers[dgraft_get_u32(question + ASKER_AT)];
+    struct asker *asker = &overload->askers[dgraft_get_u32(query + ASKER_AT)];
     const uint64_t done_ns = member->host.process.busy_until_ns = sim_host_clock_ns(&member->host) + QUERY_NS;
-    if (asker->sequence == dgraft_get_u64(question + SEQUENCE_AT) && !asker->is_answered && done_ns < asker->until_ns) {
+    if (asker->sequence == dgraft_get_u64(query + SEQUENCE_AT) && !asker->is_answered && done_ns < asker->until_ns) {
         asker->is_answered = true;
         asker->until_ns = done_ns;
         overload->useful_runs++;
@@ -55,7 +55,7 @@ static void send_question(struct sim_life_world *world, uint32_t index)
 {
     const struct sim_overload *overload = world->callers->overload;
     struct dgraft_transport *transport = world->fetch.transport;
-    uint8_t payload[CALLER_HEAD_BYTES + QUESTION_BYTES] = {0};
+    uint8_t payload[CALLER_HEAD_BYTES + QUERY_BYTES] = {0};
     uint8_t head[DGRAFT_FRAME_HEAD_MAX];
     char address[SIM_LIFE_TEXT_BYTES];
     size_t padding = 0;
@@ -131,13 +131,13 @@ static bool serves_askers(struct sim_life_world *world, const struct sim_overloa
         return true;
     }
     if (early_timeouts > 0) {
-        return sim_life_fail(overload->leader, "I-CALL-ORDER", "lets %u questions time out without an overload",
+        return sim_life_fail(overload->leader, "I-CALL-ORDER", "lets %u queries time out without an overload",
                              early_timeouts);
     }
 
     const uint32_t possible_runs = OVERLOAD_NS / QUERY_NS;
     if (2 * overload->useful_runs < possible_runs) {
-        return sim_life_fail(overload->leader, "L-CALL-OVERLOAD", "answers %u questions in time, and could answer %u",
+        return sim_life_fail(overload->leader, "L-CALL-OVERLOAD", "answers %u queries in time, and could answer %u",
                              overload->useful_runs, possible_runs);
     }
 
@@ -151,7 +151,7 @@ bool sim_callers_survive_overload(struct sim_life_world *world, const struct sim
     if (leader == NULL || dgraft_node_set_has(world->callers->lacking, leader->id)) {
         return true;
     }
-    sim_trace_line(&world->run->trace, 0, "callers: slow questions come");
+    sim_trace_line(&world->run->trace, 0, "callers: slow queries come");
     world->callers->overload = &overload;
     const bool holds = serves_askers(world, &overload);
     world->callers->overload = NULL;

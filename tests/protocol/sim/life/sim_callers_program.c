@@ -1,8 +1,8 @@
 /* What the program of the act "callers" adds to that of "life", and the rules for calls (sim_callers.h).
  *
- * A command or question has the word of its rule (8 bytes), the size of its reply u32, zeros, and its number u32. A
+ * A command or query has the word of its rule (8 bytes), the size of its reply u32, zeros, and its number u32. A
  * waiter's zeros begin with the number of commands that it wants u32. The result of a command is its place u32 and its
- * number u32. The answer to a question begins with the number of commands u32 and the last of them u32. */
+ * number u32. The answer to a query begins with the number of commands u32 and the last of them u32. */
 #include "sim_callers.h"
 #include "wire/posix/min_max.h"
 
@@ -79,21 +79,21 @@ static const char *accept_command(void *state, const void *command, size_t size,
     return command;
 }
 
-static void answer_question(void *state, const void *question, size_t size)
+static void answer_query(void *state, const void *bytes, size_t size)
 {
     const struct sim_life_data *data = &((const struct sim_life_member *)state)->state.data;
     uint8_t head[ANSWER_HEAD_BYTES];
     dgraft_put_u32(head, data->count);
     dgraft_put_u32(head + 4, data->count > 0 ? data->numbers[data->count - 1] : 0);
     dgraft_replica_reply(head, sizeof head);
-    if (memcmp(question, waiting_word, WORD_BYTES) == 0 &&
-        data->count < dgraft_get_u32((const uint8_t *)question + WANTED_AT)) {
+    if (memcmp(bytes, waiting_word, WORD_BYTES) == 0 &&
+        data->count < dgraft_get_u32((const uint8_t *)bytes + WANTED_AT)) {
         dgraft_replica_postpone(); /* the head must not reach the caller */
         return;
     }
 
-    write_reply(question, size);
-    sim_callers_spend_time(state, question, size);
+    write_reply(bytes, size);
+    sim_callers_spend_time(state, bytes, size);
 }
 
 static size_t apply_command(void *state, const void *command, size_t size, void *result)
@@ -136,7 +136,7 @@ void sim_callers_extend_program(struct sim_life_member *member, struct dgraft_re
     options->version = 2;
     if (!dgraft_node_set_has(callers->lacking, member->id)) {
         options->accept = accept_command;
-        options->query = answer_question;
+        options->query = answer_query;
     }
 }
 

@@ -1,4 +1,4 @@
-/* Questions that wait until the state has a certain number of commands: I-CALL-WAIT and L-CALL-WAIT (sim_callers.h). */
+/* Queries that wait until the state has a certain number of commands: I-CALL-WAIT and L-CALL-WAIT (sim_callers.h). */
 #include "sim_callers.h"
 
 #include "node/driver/private/driver_private.h"
@@ -48,7 +48,7 @@ void sim_callers_check_waiter(struct sim_life_world *world, const struct sim_cal
     }
 }
 
-/* A leader that keeps a question sends the answer unasked. That holds for certain only if the question is younger than
+/* A leader that keeps a query sends the answer unasked. That holds for certain only if the query is younger than
  * the faults and the leader's term, and if the answer needs no fragments. After an attempt without an answer the caller
  * may have a new socket, and a late request from the old one leaves the leader with that address. */
 static uint64_t allowed_ns(const struct sim_callers *callers, const struct sim_callers_call *call)

@@ -137,16 +137,17 @@ static const char *find_lack(const struct sim_stored_member *member, uint64_t si
  * voter with a right one has taken over. */
 static uint64_t longest_pause_ns(struct sim_stored_world *world)
 {
-    bool has_wrong_leader = false;
+    bool has_diverged_leader = false;
     bool has_right_voter = false;
     for (const struct sim_stored_member *member = &world->members[1]; member <= world->last; member++) {
         const struct dgraft_driver_status *status = &member->status;
-        has_wrong_leader = has_wrong_leader || (status->core.role == DGRAFT_ROLE_LEADER && status->wrong_from != 0);
+        has_diverged_leader =
+            has_diverged_leader || (status->core.role == DGRAFT_ROLE_LEADER && status->wrong_from != 0);
         has_right_voter = has_right_voter || status->healthy;
     }
-    return has_wrong_leader && has_right_voter ? SIM_STORED_HANDOVER_MAX_NS
-           : world->losses < 7                 ? REBUILD_FIRST_NS << world->losses
-                                               : SIM_STORED_REBUILD_MAX_NS;
+    return has_diverged_leader && has_right_voter ? SIM_STORED_HANDOVER_MAX_NS
+           : world->losses < 7                    ? REBUILD_FIRST_NS << world->losses
+                                                  : SIM_STORED_REBUILD_MAX_NS;
 }
 
 static bool rests_after_save(const struct sim_stored_member *member)

@@ -13,12 +13,12 @@
 
 static bool has_judged(struct sim_stored_world *world, const struct sim_stored_member *rebuilt)
 {
-    const bool is_wrong = rebuilt->process->state.data.error != 0;
+    const bool has_diverged = rebuilt->process->state.data.error != 0;
     for (const struct sim_stored_member *member = &world->members[1]; member <= world->last; member++) {
-        if ((member->status.comparison.states.members != 0) != is_wrong ||
-            (member->status.wrong_from != 0) != (is_wrong && member == rebuilt)) {
+        if ((member->status.comparison.states.members != 0) != has_diverged ||
+            (member->status.wrong_from != 0) != (has_diverged && member == rebuilt)) {
             return sim_stored_fail(member, "I-TRUST", "has not judged the %s state of member %u",
-                                   is_wrong ? "wrong" : "right", rebuilt->id);
+                                   has_diverged ? "wrong" : "right", rebuilt->id);
         }
     }
     return true;

@@ -492,10 +492,10 @@ void sim_turn(struct sim_run *run, struct dgraft_driver *driver, uint64_t now_ns
 }
 
 /* Ends a node that has stopped taking part, and checks that its disk gave it a reason. */
-static void crash_poisoned(struct sim_node *node, const struct dgraft_driver_status *status)
+static void crash_halted(struct sim_node *node, const struct dgraft_driver_status *status)
 {
     struct sim_run *run = node->run;
-    run->counts.of[SIM_COUNT_POISONED]++;
+    run->counts.of[SIM_COUNT_HALTED]++;
     sim_trace_line(&run->trace, node->id, "poisoned: %s", status->poisoned_why.text);
     const bool has_no_cause = node->disk->full_seen == 0 || (node->disk->refused_opens > 0 && !status->waits_for_room);
     if (node->disk->sync_failures_seen == 0 && has_no_cause) {
@@ -555,7 +555,7 @@ void sim_node_turn(struct sim_node *node)
     sim_health_turned(node, &status);
     const bool too_old = status.too_old && sim_versions_too_old(node); /* it runs until an operator stops it */
     if (status.poisoned && !too_old && !waits_for_space(node, &status) && !sim_check_broken(node->check)) {
-        crash_poisoned(node, &status);
+        crash_halted(node, &status);
         return;
     }
     if (dgraft_driver_lacks_room(node->driver) && run->now_ns - node->space_checked_at_ns >= run->election_timeout_ns) {

@@ -156,7 +156,7 @@ dgraft_index dgraft_driver_applied(const struct dgraft_driver *driver)
     return driver->status.core.applied;
 }
 
-bool dgraft_driver_is_wrong(const struct dgraft_driver *driver)
+bool dgraft_driver_has_diverged(const struct dgraft_driver *driver)
 {
     return driver->status.wrong_from != 0;
 }

@@ -157,7 +157,7 @@ Test(client_async, waiters_cost_a_blocking_thread_no_switches_and_are_served_whe
     expect_ends(&first, 1, DGRAFT_REPLICA_NOT_DONE, DGRAFT_CALLER_NOT_YET);
 }
 
-Test(client_async, a_cancel_ends_only_the_questions_that_have_its_argument_now)
+Test(client_async, a_cancel_ends_only_the_queries_that_have_its_argument_now)
 {
     start_call(DGRAFT_CALLER_QUERY, "wait", &first, 0);
     start_call(DGRAFT_CALLER_QUERY, "wait", &second, 0);
@@ -232,7 +232,7 @@ Test(client_async, a_timeout_includes_the_queue)
     cr_assert(second.at_ns == due_ns && commands == 1 + 2 * IN_FLIGHT);
 }
 
-Test(client_async, a_command_passes_queued_questions)
+Test(client_async, a_command_passes_queued_queries)
 {
     submit_blocking();
     world.round_trip_ns = 20 * MS;

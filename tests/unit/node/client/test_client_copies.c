@@ -276,7 +276,7 @@ static bool postpone(const struct dgraft_client_request *asked, struct dgraft_cl
     return true;
 }
 
-Test(copies, are_not_made_of_a_waiting_question)
+Test(copies, are_not_made_of_a_waiting_query)
 {
     open_busy(CALLER_QUERY, CLIENT_PERSISTENT);
     world.carry_out = postpone;

@@ -9,7 +9,7 @@
 
 enum { LARGE_BYTES = 1000000, RUSH_THREADS = 10 }; /* one answer occupies the link for a second */
 
-/* The only byte of a question. */
+/* The only byte of a query. */
 static const uint8_t large = 'L';
 static const uint8_t unanswered = 'U';
 static const uint8_t postponed = 'P';
@@ -46,25 +46,25 @@ static void open_caller(void)
     open_client(ALL, TIMEOUT_NS, CLIENT_PERSISTENT);
 }
 
-static void ask(struct client_request *request, const uint8_t *question, dgraft_time_ns timeout_ns)
+static void ask(struct client_request *request, const uint8_t *query, dgraft_time_ns timeout_ns)
 {
     *request = (struct client_request){.kind = question_kind,
-                                       .payload = question,
+                                       .payload = query,
                                        .payload_bytes = 1,
                                        .server = CLIENT_LEADER,
                                        .until_ns = world.now_ns + timeout_ns};
     cr_assert(dgraft_client_begin(world.client, request));
 }
 
-/* Asks again if the thread's question has ended. Returns 1 if that had timed out, otherwise 0. */
-static unsigned keep_asking(struct client_request *request, const uint8_t *question, dgraft_time_ns timeout_ns)
+/* Asks again if the thread's query has ended. Returns 1 if that had timed out, otherwise 0. */
+static unsigned keep_asking(struct client_request *request, const uint8_t *query, dgraft_time_ns timeout_ns)
 {
     if (request->outcome.state == CLIENT_UNDER_WAY) {
         return 0;
     }
     const bool timed_out = dgraft_client_timed_out(request);
     dgraft_client_clear(request);
-    ask(request, question, timeout_ns);
+    ask(request, query, timeout_ns);
     return timed_out ? 1 : 0;
 }
 
@@ -114,7 +114,7 @@ Test(large_answers, a_brief_client_is_answered_after_a_rush)
     expect_an_answer_after_a_rush();
 }
 
-/* The later large questions begin while a new socket is already due, so their transfer may restart once. */
+/* The later large queries begin while a new socket is already due, so their transfer may restart once. */
 static void expect_answers_beside_short_calls(void)
 {
     static struct client_request slow;

@@ -58,7 +58,7 @@ Test(invariants, of_each_module_are_checked)
 Test(invariants, allow_a_stopped_node_to_have_read_a_part_of_its_members)
 {
     struct dgraft_event wake = {.kind = DGRAFT_EVENT_WAKE};
-    dgraft_driver_poison(lone.driver, &(struct dgraft_why){.text = "the file `moved` cannot be read"});
+    dgraft_driver_halt(lone.driver, &(struct dgraft_why){.text = "the file `moved` cannot be read"});
     lone.driver->peers.members.index = 0;
     cr_assert_not(dgraft_peers_members_agree(&lone.driver->peers));
     dgraft_driver_step(lone.driver, &wake); /* a broken invariant would end the process */

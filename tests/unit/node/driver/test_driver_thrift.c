@@ -180,7 +180,7 @@ Test(thrift, the_next_leader_has_the_held_entries)
 
 Test(thrift, nothing_is_held_while_a_member_avoids_leading)
 {
-    cluster.nodes[fast].driver->applier.checkpoints.wrong_from = 1;
+    cluster.nodes[fast].driver->applier.checkpoints.diverged_from = 1;
     rig_run(&cluster, 200);
     expect_none_held(50);
 }

@@ -243,7 +243,7 @@ static void submit_despite_divergence(struct stored_call *call, dgraft_node_id i
     stored_submit(call, id, NULL, 5000);
     if (atomic_exchange(&driver->base.health.diverged, false)) {
         rig_run(&cluster, 1);
-        atomic_store(&driver->base.health.diverged, driver->applier.checkpoints.wrong_from != 0);
+        atomic_store(&driver->base.health.diverged, driver->applier.checkpoints.diverged_from != 0);
     }
 }
 

@@ -1,4 +1,4 @@
-/* Questions that `query` postpones, on drivers in memory: when they run again, and what their callers hear. */
+/* Queries that `query` postpones, on drivers in memory: when they run again, and what their callers hear. */
 #include "node/driver/private/driver_private.h"
 #include "node/replica/replica_top.h"
 #include "tests/unit/node/driver/driver_rig.h"
@@ -9,7 +9,7 @@
 
 enum { TIMEOUT_MS = 60000, ASKED_MAX = CALLER_WAITERS_MAX + 2, BURST = 32, SETTLE_MS = 10 };
 
-/* What `query` does besides, for a question whose condition does not hold. */
+/* What `query` does besides, for a query whose condition does not hold. */
 enum manner { POSTPONES, REFUSES_FIRST, REFUSES_LAST };
 
 /* What was sent for a request, and how often `query` has run for it. */
@@ -54,18 +54,18 @@ static void overhear(void *context, const struct dgraft_address *from, const str
     }
 }
 
-/* A question has its number u32, and the count of commands that it waits for u64. */
-static void query(void *state, const void *question, size_t size)
+/* A query has its number u32, and the count of commands that it waits for u64. */
+static void query(void *state, const void *bytes, size_t size)
 {
     const struct rig_machine *machine = state;
     (void)size;
-    asked[dgraft_get_u32(question)].runs++;
+    asked[dgraft_get_u32(bytes)].runs++;
     runs++;
     cluster.now_ns += cost_ns;
     if (loses_state) {
         atomic_store(&replicas[leader].lost, true);
     }
-    if (machine->count >= dgraft_get_u64((const uint8_t *)question + 4)) {
+    if (machine->count >= dgraft_get_u64((const uint8_t *)bytes + 4)) {
         dgraft_replica_reply("now", 3);
         return;
     }
@@ -179,7 +179,7 @@ static void send_request(uint32_t kind, unsigned number, const uint8_t *payload,
     dgraft_callers_serve(&replicas[leader], cluster.nodes[leader].driver, &request);
 }
 
-/* Sends a question of so many bytes, which waits until the cluster has `wanted` commands. It begins with one. */
+/* Sends a query of so many bytes, which waits until the cluster has `wanted` commands. It begins with one. */
 static void send_question(unsigned number, uint64_t wanted, uint32_t timeout_ms, size_t size)
 {
     uint8_t payload[CALLER_HEAD_BYTES + CALLER_WAITER_BYTES_MAX + 1] = {0};
@@ -217,7 +217,7 @@ static struct metrics *metrics(void)
 
 static uint64_t waiting(void)
 {
-    return atomic_load(&metrics()->questions_waiting);
+    return atomic_load(&metrics()->queries_waiting);
 }
 
 static uint64_t counted(uint32_t kind, enum caller_outcome outcome)
@@ -317,7 +317,7 @@ Test(callers_waiting, a_round_runs_in_slices_and_pauses_for_nine_times_its_cost)
     cr_assert(between_ms >= 9 * 20 + 20 && between_ms < 9 * 20 + 50, "%u ms", (unsigned)between_ms);
 }
 
-Test(callers_waiting, slow_questions_run_one_at_a_time_and_pause_for_a_second_at_most)
+Test(callers_waiting, slow_queries_run_one_at_a_time_and_pause_for_a_second_at_most)
 {
     ask_many(20, 100);
     cost_ns = 10 * RIG_MS;
@@ -328,7 +328,7 @@ Test(callers_waiting, slow_questions_run_one_at_a_time_and_pause_for_a_second_at
     cr_assert(between_ms >= 1000 + 200 && between_ms < 1000 + 250, "%u ms", (unsigned)between_ms);
 }
 
-Test(callers_waiting, a_large_question_runs_only_when_it_is_repeated)
+Test(callers_waiting, a_large_query_runs_only_when_it_is_repeated)
 {
     send_question(0, 2, TIMEOUT_MS, CALLER_WAITER_BYTES_MAX);
     send_question(1, 2, TIMEOUT_MS, CALLER_WAITER_BYTES_MAX + 1);
@@ -341,7 +341,7 @@ Test(callers_waiting, a_large_question_runs_only_when_it_is_repeated)
     expect_end(1, DGRAFT_CLIENT_OK, "now");
 }
 
-Test(callers_waiting, a_question_beyond_the_limit_runs_only_when_it_is_repeated)
+Test(callers_waiting, a_query_beyond_the_limit_runs_only_when_it_is_repeated)
 {
     const unsigned extra = CALLER_WAITERS_MAX;
     ask_many(CALLER_WAITERS_MAX + 1, 2);

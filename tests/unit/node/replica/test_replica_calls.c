@@ -492,7 +492,7 @@ Test(replica_calls, a_save_is_not_done_once_the_files_are_lost)
     cr_assert_eq(operate(caller, OPERATION_SAVE, 0), DGRAFT_REPLICA_DONE);
     const struct dgraft_why why = {.text = "the directory is gone"};
     dgraft_driver_lose_files(cluster.nodes[caller].driver, &why);
-    dgraft_driver_poison(cluster.nodes[caller].driver, &why);
+    dgraft_driver_halt(cluster.nodes[caller].driver, &why);
     cr_assert_eq(operate(caller, OPERATION_SAVE, 0), DGRAFT_REPLICA_NOT_DONE);
 }
 

@@ -36,7 +36,7 @@ static void start_the_third_and_see_it_wait(void)
               behind.unhealthy_why);
 }
 
-static void start_the_third_behind_two_wrong_members(void)
+static void start_the_third_behind_two_diverged_members(void)
 {
     stored_begin(3);
     load_two_wrongly();
@@ -52,7 +52,7 @@ static void expect_way_out(dgraft_node_id id)
 
 Test(stored_suspect, both_ends_say_that_a_snapshot_is_withheld)
 {
-    start_the_third_behind_two_wrong_members();
+    start_the_third_behind_two_diverged_members();
     const dgraft_node_id leader = rig_status(&cluster, 3).core.leader;
     cr_assert_not_null(strstr(rig_status(&cluster, leader).unhealthy_why, "withholds its snapshot from node 3"));
     expect_way_out(leader);
@@ -61,7 +61,7 @@ Test(stored_suspect, both_ends_say_that_a_snapshot_is_withheld)
 
 Test(stored_suspect, a_start_of_each_member_without_the_digest_ends_the_wait)
 {
-    start_the_third_behind_two_wrong_members();
+    start_the_third_behind_two_diverged_members();
     uint64_t (*digest)(void *, unsigned) = members[1].program.digest;
     for (dgraft_node_id id = 1; id <= 3; id++) {
         members[id].load_is_bad = false;
@@ -140,7 +140,7 @@ Test(stored_suspect, a_snapshot_is_not_sent_until_its_load_is_checked)
 }
 
 /* Member 3 has their state, as after a snapshot from version 0.4.0, and a mark that makes it distrust that. */
-Test(stored_suspect, wrong_members_do_not_confirm_a_copy_of_their_state)
+Test(stored_suspect, diverged_members_do_not_confirm_a_copy_of_their_state)
 {
     stored_begin(3);
     load_two_wrongly();
@@ -205,7 +205,7 @@ static dgraft_node_id receive_without_loading(void)
     return id;
 }
 
-Test(stored_suspect, a_wrong_state_does_not_make_a_snapshot_suspect_that_it_has_not_loaded)
+Test(stored_suspect, a_diverged_state_does_not_make_a_snapshot_suspect_that_it_has_not_loaded)
 {
     const dgraft_node_id id = receive_without_loading();
     cr_assert_eq(rig_status(&cluster, id).comparison.load_differs, 0u);
@@ -232,7 +232,7 @@ Test(stored_suspect, a_state_that_differs_from_its_snapshot_is_distrusted_and_ke
 }
 
 /* The others have the same error, and do not know it. */
-Test(stored_suspect, a_right_state_is_not_judged_by_a_wrong_snapshot_that_it_has_not_loaded)
+Test(stored_suspect, a_right_state_is_not_judged_by_a_suspect_snapshot_that_it_has_not_loaded)
 {
     const dgraft_node_id leader = stored_begin(3);
     const dgraft_node_id id = leader % RIG_NODES + 1;

@@ -391,7 +391,7 @@ static dgraft_node_id outvote_one(void)
     return id;
 }
 
-Test(stored_trust, a_snapshot_is_marked_when_its_state_turns_out_wrong_and_replaced_when_that_is_right)
+Test(stored_trust, a_snapshot_is_marked_when_its_state_diverges_and_replaced_when_that_is_right)
 {
     const dgraft_node_id id = outvote_one();
     rig_run(&cluster, 5000);
@@ -468,7 +468,7 @@ static void share_a_wrong_load(void)
     rig_run(&cluster, 5000);
 }
 
-Test(stored_trust, a_wrong_member_outvotes_nobody_while_it_is_rebuilt)
+Test(stored_trust, a_diverged_member_outvotes_nobody_while_it_is_rebuilt)
 {
     share_a_wrong_load();
     members[1].load_lacks_room = true;
@@ -502,7 +502,7 @@ Test(stored_trust, a_member_is_trusted_again_although_the_withdrawal_of_its_noti
     members[rebuilt].apply_is_bad = false;
     lose_state(rebuilt, 5000);
     other->peers.of[rebuilt].notices.received = notice;
-    cr_assert(dgraft_peers_says_wrong(&other->peers, rebuilt));
+    cr_assert(dgraft_peers_says_diverged(&other->peers, rebuilt));
     rig_run(&cluster, 5000);
     cr_assert_eq(other->applier.checkpoints.comparison.discredited, 0);
 }
@@ -512,7 +512,7 @@ static void ignore_change(void *context, const struct dgraft_change_answer *answ
     (void)context, (void)answer;
 }
 
-Test(stored_trust, a_wrong_member_that_is_removed_last_is_not_the_only_one)
+Test(stored_trust, a_diverged_member_that_is_removed_last_is_not_the_only_one)
 {
     const dgraft_node_id wrong = outvote_by_apply();
     const dgraft_node_id leader = rig_lead(&cluster);
@@ -525,7 +525,7 @@ Test(stored_trust, a_wrong_member_that_is_removed_last_is_not_the_only_one)
     cr_assert(rig_status(&cluster, wrong).members.count == 1 && rig_status(&cluster, wrong).wrong_from != 0);
 }
 
-Test(stored_trust, no_wrong_snapshot_is_published_without_its_mark)
+Test(stored_trust, no_suspect_snapshot_is_published_without_its_mark)
 {
     const dgraft_node_id id = outvote_one();
     const dgraft_index kept = rig_status(&cluster, id).core.snapshot.position.index;
@@ -591,7 +591,7 @@ static bool is_trusted_after_a_start(dgraft_node_id id)
     return is_trusted;
 }
 
-Test(stored_trust, without_a_digest_a_state_stays_wrong_until_it_is_rebuilt)
+Test(stored_trust, without_a_digest_a_state_stays_diverged_until_it_is_rebuilt)
 {
     const dgraft_node_id id = outvote_by_results(false);
     cr_assert_not(is_trusted_after_a_start(id));

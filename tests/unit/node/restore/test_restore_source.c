@@ -201,8 +201,8 @@ static bool is_refused(struct dgraft_stored_source source)
         source.accept_suspect = overrides == 1;
         cr_assert_eq(dgraft_stored_state_load_to(dgraft_fs_posix(), &source, &machine, &state, &why), DGRAFT_OK, "%s",
                      why.text);
-        const bool is_wrong = !dgraft_restore_is_complete_to(dgraft_fs_posix(), &source, &state, &why) &&
-                              why.code == DGRAFT_STATUS_UNSUPPORTED && strstr(why.text, "`accept_suspect`") != NULL;
+        const bool has_diverged = !dgraft_restore_is_complete_to(dgraft_fs_posix(), &source, &state, &why) &&
+                                  why.code == DGRAFT_STATUS_UNSUPPORTED && strstr(why.text, "`accept_suspect`") != NULL;
         (void)snprintf(directory, sizeof directory, "new%u", count++);
         const struct dgraft_restore what = {.directory = directory,
                                             .cluster = "new",
@@ -210,9 +210,9 @@ static bool is_refused(struct dgraft_stored_source source)
                                             .node = 1,
                                             .machine = &machine,
                                             .origin = dgraft_restore_origin(&state.summary, &state.applied)};
-        cr_assert_eq(dgraft_restore(&what, &why), is_wrong ? DGRAFT_STATUS_UNSUPPORTED : DGRAFT_OK, "%s", why.text);
-        cr_assert_not(is_wrong && source.accept_suspect);
-        refused = refused || is_wrong;
+        cr_assert_eq(dgraft_restore(&what, &why), has_diverged ? DGRAFT_STATUS_UNSUPPORTED : DGRAFT_OK, "%s", why.text);
+        cr_assert_not(has_diverged && source.accept_suspect);
+        refused = refused || has_diverged;
     }
     cr_assert_eq(state.suspect.code != DGRAFT_OK, refused);
     return refused;

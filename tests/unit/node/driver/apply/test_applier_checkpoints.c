@@ -427,7 +427,7 @@ static bool has_file(dgraft_node_id id, const char *name)
     return file >= 0 && options->fs->ops->close(options->fs, file) == 0;
 }
 
-Test(comparing, a_wrong_leader_hands_over_and_keeps_its_snapshot_until_the_log_is_too_long)
+Test(comparing, a_diverged_leader_hands_over_and_keeps_its_snapshot_until_the_log_is_too_long)
 {
     const dgraft_node_id wrong = spoil_leader();
     const dgraft_index kept = snapshot_of(wrong);
@@ -440,7 +440,7 @@ Test(comparing, a_wrong_leader_hands_over_and_keeps_its_snapshot_until_the_log_i
     cr_assert(has_file(wrong, "aside.first") && !has_file(wrong, "aside.last"));
 }
 
-Test(comparing, a_wrong_member_leads_if_it_must_and_sends_no_wrong_snapshot_even_after_a_restart)
+Test(comparing, a_diverged_member_leads_if_it_must_and_sends_no_suspect_snapshot_even_after_a_restart)
 {
     const dgraft_node_id wrong = spoil_leader();
     const dgraft_node_id sound = rig_lead(&cluster);
@@ -458,7 +458,7 @@ Test(comparing, a_wrong_member_leads_if_it_must_and_sends_no_wrong_snapshot_even
     cr_assert(rig_status(&cluster, away).healthy && rig_status(&cluster, away).snapshots.installed == 1);
 }
 
-Test(comparing, a_wrong_state_stays_wrong_until_a_majority_has_it)
+Test(comparing, a_state_stays_diverged_until_a_majority_has_it)
 {
     const dgraft_node_id wrong = spoil_leader();
     work(50);
@@ -496,7 +496,7 @@ Test(comparing, members_that_have_loaded_wrongly_do_not_outvote_the_right_one)
     cr_assert(rig_status(&cluster, 1).wrong_from != 0 && rig_status(&cluster, 3).healthy, "nor after they have saved");
 }
 
-Test(comparing, a_restart_from_a_sound_snapshot_does_not_clear_a_wrong_state)
+Test(comparing, a_restart_from_a_sound_snapshot_does_not_clear_a_diverged_state)
 {
     const dgraft_node_id wrong = spoil_leader();
     cluster.cut = dgraft_node_set_of(wrong);

@@ -69,7 +69,7 @@ Test(comparison, names_no_minority_for_a_difference_that_has_ended)
     cr_assert_eq(comparison.differences[ASPECT_STATES].minority, 0);
 }
 
-Test(comparison, trusts_no_digest_that_a_member_has_reported_while_it_was_wrong)
+Test(comparison, trusts_no_digest_that_a_diverged_member_has_reported)
 {
     const struct dgraft_report distrusted = {
         .checkpoint = {.first = CHECKPOINT_DISTRUSTED, .last = 20, .digest = FLAWED, .has_digest = true},
@@ -85,7 +85,7 @@ Test(comparison, trusts_no_digest_that_a_member_has_reported_while_it_was_wrong)
     cr_assert_eq(comparison.outvoted, 20);
 }
 
-Test(comparison, members_that_know_their_state_to_be_wrong_do_not_confirm_each_other)
+Test(comparison, members_that_know_that_they_have_diverged_do_not_confirm_each_other)
 {
     const struct dgraft_report distrusted = {
         .checkpoint = {.first = CHECKPOINT_DISTRUSTED, .last = 20, .digest = FLAWED, .has_digest = true},

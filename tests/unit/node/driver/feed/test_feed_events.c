@@ -53,7 +53,7 @@ Test(feed_events, a_diverged_leader_serves_none_and_drops_its_own)
 {
     cr_assert_eq(ask(1), 1);
     rig_run(&cluster, 10);
-    dgraft_applier_mark_state_wrong(&driver->applier, 1, 1000);
+    dgraft_applier_mark_diverged(&driver->applier, 1, 1000);
     cr_assert_eq(ask(2), 1);
     rig_run(&cluster, 10);
     cr_assert(driver->feed.counts[FEED_OF_EVENTS] == 0 && ring.count == 0 && ring.floor == driver->applier.applied);

@@ -55,7 +55,7 @@ static void propose(struct dgraft_driver *driver, struct call *call, size_t byte
     cr_assert_eq(dgraft_driver_propose(driver, &call->proposal), DGRAFT_OK);
 }
 
-Test(poison, a_failed_sync_ends_acknowledgement_and_every_proposal_is_answered_once)
+Test(halt, a_failed_sync_ends_acknowledgement_and_every_proposal_is_answered_once)
 {
     static struct lone_driver lone;
     struct dgraft_driver_status status;
@@ -103,7 +103,7 @@ Test(poison, a_failed_sync_ends_acknowledgement_and_every_proposal_is_answered_o
     lone_close(&lone);
 }
 
-Test(poison, a_disk_is_reported_when_it_lacks_space_for_another_segment_and_when_it_has_it_again)
+Test(halt, a_disk_is_reported_when_it_lacks_space_for_another_segment_and_when_it_has_it_again)
 {
     static struct lone_driver lone;
     static struct call call;
@@ -177,7 +177,7 @@ static bool commits(struct dgraft_node *node)
     return false;
 }
 
-Test(poison, a_node_with_threads_resumes_after_a_full_disk_by_itself)
+Test(halt, a_node_with_threads_resumes_after_a_full_disk_by_itself)
 {
     char directory[] = "comeback-test-XXXXXX";
     struct dgraft_why why = {.text = ""};
