@@ -47,8 +47,9 @@ def spelling(file: str, header: str) -> str:
 
 
 def faults_of(file: str, name: str) -> Iterator[str]:
-    header = BY_NAME.get(name, os.path.normpath(name if name in FILES else os.path.join(os.path.dirname(file), name)))
-    if header not in FILES:
+    places = (BY_NAME.get(name, ''), os.path.normpath(os.path.join(os.path.dirname(file), name)), os.path.normpath(name))
+    header = next((place for place in places if place in FILES), None)
+    if header is None:
         return  # it is the system's
 
     if not name.startswith('dgraft/') and name != spelling(file, header):

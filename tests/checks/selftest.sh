@@ -55,6 +55,7 @@ done <<'END'
 pass node/replica/new.c node/replica/operate/replica_operate.h an include downwards
 refuse node/replica/calls/new.c node/replica/operate/replica_operate.h an include upwards
 refuse node/replica/new.c replica_operate.h an include without its folder
+refuse wire/new.c ./node//driver/log/log.h a path in disguise
 refuse core/log/new.c dgraft/record.h a core that includes records
 pass storage/new.c dgraft/record.h records in storage
 refuse storage/new.c dgraft/frame.h frames in storage
@@ -64,6 +65,9 @@ refuse tools/raftd/new.c node/driver/log/log.h a tool that goes through the wall
 refuse node/replica/new.c node/driver/driver_top.h a replica that goes through it
 refuse node/driver/new.c core/state.h the wall of the core
 refuse node/driver/new.c storage/log/disk_format.h the wall of storage
+refuse node/admin/new.c wire/sealing/sealer_parts.h the wall of the wire format
+refuse tools/raftd/new.c tools/raftctl/common/commands.h the wall of raftctl
+refuse tools/raftctl/new.c tools/sqlite/member/sql_stub.h the wall of replicated SQLite
 refuse node/replica/new.c node/runtime/node_loop.h the wall of the runtime
 refuse tools/raftctl/new.c node/testing/sim/sim_disk.h the wall of the simulated system
 refuse tools/raftctl/new.c tests/support/harness.h a test's header in a product
