@@ -23,6 +23,8 @@
 
 #define HELD_PREFIX "/proc/self/fd/"
 
+_Static_assert(sizeof(off_t) == 8, "offsets beyond 4 GiB would wrap: compile dgraft with -D_FILE_OFFSET_BITS=64");
+
 static int or_errno(int result)
 {
     return result < 0 ? -errno : result;
