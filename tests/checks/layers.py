@@ -50,6 +50,8 @@ def faults_of(file: str, name: str) -> Iterator[str]:
     places = (BY_NAME.get(name, ''), os.path.normpath(os.path.join(os.path.dirname(file), name)), os.path.normpath(name))
     header = next((place for place in places if place in FILES), None)
     if header is None:
+        if name != os.path.normpath(name) or name.startswith(('..', '/')):
+            yield f'{file}: write {name} as a plain path'
         return  # it is the system's
 
     if not name.startswith('dgraft/') and name != spelling(file, header):

@@ -56,6 +56,7 @@ pass node/replica/new.c node/replica/operate/replica_operate.h an include downwa
 refuse node/replica/calls/new.c node/replica/operate/replica_operate.h an include upwards
 refuse node/replica/new.c replica_operate.h an include without its folder
 refuse wire/new.c ./node//driver/log/log.h a path in disguise
+refuse storage/new.c ./dgraft/frame.h a public one in disguise
 refuse core/log/new.c dgraft/record.h a core that includes records
 pass storage/new.c dgraft/record.h records in storage
 refuse storage/new.c dgraft/frame.h frames in storage
