@@ -217,7 +217,7 @@ struct dgraft_storage_write {
 
 /* Sets the cluster fingerprint (`birth`), by which a cluster recognizes its initial members; 0 removes it. The
  * fingerprint becomes durable with the next write to the log. */
-void dgraft_storage_keep_birth(struct dgraft_storage *storage, uint64_t fingerprint);
+void dgraft_storage_keep_birth(struct dgraft_storage *storage, uint64_t birth);
 
 /* Makes the next write, and all later ones, save `state` in the format of a cluster that was upgraded. Returns
  * whether such a save is durable already. Call this function before publishing a snapshot of a cluster whose command
