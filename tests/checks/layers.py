@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""layers.py BUILD [FILE HEADER]: every include keeps to layers.txt, and names a header of another folder by its path. No
-file of BUILD is compiled with more than six of our include folders.
+"""layers.py BUILD [FILE HEADER]: every include keeps to layers.txt, and names a header of another folder by its path.
+No file of BUILD is compiled with more than six of our include folders.
 
 With FILE and HEADER, it checks only that one include, as if the file had it."""
 
@@ -47,7 +47,8 @@ def spelling(file: str, header: str) -> str:
 
 
 def faults_of(file: str, name: str) -> Iterator[str]:
-    places = (BY_NAME.get(name, ''), os.path.normpath(os.path.join(os.path.dirname(file), name)), os.path.normpath(name))
+    beside = os.path.join(os.path.dirname(file), name)
+    places = (BY_NAME.get(name, ''), os.path.normpath(beside), os.path.normpath(name))
     header = next((place for place in places if place in FILES), None)
     if header is None:
         if name != os.path.normpath(name) or name.startswith(('..', '/')):

@@ -30,7 +30,7 @@ while read -r test; do is_test[$test]=1; done < <(tests_under tests)
 
 # A definition begins a line, and is not ended by a semicolon.
 while read -r function; do defined[$function]=1; done < <(
-    tracked '*.c' '*.h' | grep -v ^tests/ | xargs awk '/^[a-z][^;=(]*[ *][a-z_0-9]+\(/ && !/;$/ {
+    { tracked '*.c' '*.h' | grep -v ^tests/ && tracked 'tests/protocol/sim/*.c'; } | xargs awk '/^[a-z][^;=(]*[ *][a-z_0-9]+\(/ && !/;$/ {
         sub(/\(.*/, "")
         sub(/.*[ *]/, "")
         print
