@@ -3,7 +3,7 @@
 #define DGRAFT_STORAGE_WHY_H
 
 #include "storage/log/full_io.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 
 #include <dgraft/storage.h>
 

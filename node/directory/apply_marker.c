@@ -4,7 +4,7 @@
 
 #include "node/state/file_read.h"
 #include "node/state/file_write.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 
 #include <dgraft/record.h>
 #include <limits.h>

@@ -5,7 +5,7 @@
 #include "node/state/snapshot_state.h"
 #include "only_voter.h"
 #include "storage/names/file_names.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 #include "wire/posix/c_locale.h"
 #include "wire/posix/draft_file.h"
 #include "wire/posix/file_errors.h"

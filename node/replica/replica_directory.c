@@ -6,7 +6,7 @@
 #include "node/restore/restore_finish.h"
 #include "node/runtime/node_private.h"
 #include "replica_top.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 
 /* `state` is the last file that leaves `partial`. */
 bool dgraft_replica_is_unfinished(const struct dgraft_replica *replica)

@@ -1,7 +1,7 @@
 /* The option `own_loop`: connects a replica's dispatcher with its node and with the program's loop (replica_top.h). */
 #include "node/runtime/node_private.h"
 #include "replica_top.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 #include "wire/posix/c_locale.h"
 
 #include <errno.h>

@@ -10,7 +10,7 @@
 #include "storage/archive/archive_files.h"
 #include "storage/names/file_names.h"
 #include "stored_parts.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 #include "wire/posix/min_max.h"
 
 #include <dgraft/advice.h>

@@ -3,7 +3,7 @@
 
 #include "storage/names/file_names.h"
 #include "stored_parts.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 
 #include <stdio.h>
 #include <stdlib.h>

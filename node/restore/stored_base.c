@@ -3,7 +3,7 @@
 #include "node/state/snapshot_loader.h"
 #include "stored_archive.h"
 #include "stored_parts.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 #include "wire/posix/time_units.h"
 
 #include <stdio.h>

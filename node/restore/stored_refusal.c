@@ -6,7 +6,7 @@
 #include "storage/names/file_names.h"
 #include "stored_archive.h"
 #include "stored_parts.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 
 #include <inttypes.h>
 #include <limits.h>

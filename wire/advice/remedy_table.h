@@ -3,7 +3,7 @@
 #ifndef DGRAFT_REMEDY_TABLE_H
 #define DGRAFT_REMEDY_TABLE_H
 
-#include "remedies.h"
+#include "words.h"
 
 enum trouble {
     TROUBLE_DOWN = 1,

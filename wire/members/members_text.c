@@ -1,5 +1,5 @@
 /* Parses a list of members, and computes the number of the cluster that they found. */
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 #include "wire/posix/c_locale.h"
 #include "wire/posix/min_max.h"
 

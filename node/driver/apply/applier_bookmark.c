@@ -13,7 +13,7 @@
  * to a later entry than the sessions. */
 #include "applier.h"
 #include "node/directory/only_voter.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 #include "wire/posix/min_max.h"
 
 #include <stdio.h>

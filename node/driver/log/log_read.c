@@ -1,7 +1,7 @@
 /* Reads entries from the storage. Each caller decides what a failure means. */
 #include "log.h"
 #include "storage/history/storage_replay.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 
 #include <stdlib.h>
 

@@ -11,7 +11,7 @@
 #include "node/directory/moved_members.h"
 #include "node/state/sessions.h"
 #include "peers_parts.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 #include "wire/posix/min_max.h"
 #include "wire/transport/without_key.h"
 

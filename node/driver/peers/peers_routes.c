@@ -20,7 +20,7 @@
  * instance, and reports it in every ABOUT. A source counts if it has reported the same instance as the listed
  * address. */
 #include "peers_parts.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 #include "wire/posix/min_max.h"
 
 #include <string.h>

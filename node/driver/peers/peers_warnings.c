@@ -1,6 +1,6 @@
 /* Tells an operator why admission keeps a disk out, and how it could take part (peers_admission.c). */
 #include "peers_parts.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 
 #include <stdio.h>
 

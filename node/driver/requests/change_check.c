@@ -1,6 +1,6 @@
 /* Checks a change of the members before the driver proposes it (change_check.h). */
 #include "change_check.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 
 #include <stdio.h>
 #include <string.h>

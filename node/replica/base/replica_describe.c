@@ -1,6 +1,6 @@
 /* Reports the node's status in the terms of replica.h (replica_state.h). */
 #include "replica_state.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -3,7 +3,7 @@
 #include "node/driver/private/driver_private.h"
 #include "node/protocol/reply.h"
 #include "node/replica/base/replica_state.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 
 #include <dgraft/record.h>
 

@@ -2,7 +2,7 @@
 #include "replica_check.h"
 
 #include "node/replica/calls/replica_call.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 #include "wire/posix/c_locale.h"
 
 #include <errno.h>

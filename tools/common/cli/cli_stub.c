@@ -1,5 +1,5 @@
 #include "cli_stub.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 
 #include <fcntl.h>
 #include <stdio.h>

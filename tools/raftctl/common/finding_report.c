@@ -7,7 +7,7 @@
 #include "tools/common/kv/kv_owner.h"
 #include "tools/common/kv/kv_snapshot.h"
 #include "tools/raftctl/input/input_files.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 
 #include <string.h>
 

@@ -5,7 +5,7 @@
 #include "tools/common/cli/cli_stub.h"
 #include "tools/raftctl/common/client_options.h"
 #include "tools/raftctl/common/local_instance.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 #include "wire/transport/tcp/tcp_address.h"
 
 #include <inttypes.h>

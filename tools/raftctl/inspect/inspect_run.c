@@ -6,7 +6,7 @@
 #include "tools/common/cli/cli_stub.h"
 #include "tools/common/kv/kv_owner.h"
 #include "tools/raftctl/common/finding_report.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 
 #include <dgraft/program.h>
 #include <string.h>

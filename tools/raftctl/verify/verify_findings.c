@@ -1,7 +1,7 @@
 /* Describes what the comparison of logs has found about a range of entries, and what to do about it. */
 #include "tools/raftctl/common/point_options.h"
 #include "verify_merge.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 
 #include <dgraft/advice.h>
 #include <inttypes.h>

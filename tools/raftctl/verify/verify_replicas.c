@@ -3,7 +3,7 @@
 
 #include "storage/archive/archive_files.h"
 #include "tools/raftctl/common/finding_report.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 #include "wire/posix/min_max.h"
 
 #include <dgraft/program.h>

@@ -1,7 +1,7 @@
 /* Names the directory or backup to restore if too few are left for a leader. As in an election, the log whose last
  * entry has the highest term, and then the highest index, has every committed entry that any of them has [§3.6.1]. */
 #include "verify_replicas.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 
 #include <dgraft/snapshot_members.h>
 #include <inttypes.h>

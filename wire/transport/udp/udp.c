@@ -1,6 +1,6 @@
 /* The udp transport: opening, peers, closing. udp_send.c sends and udp_receive.c receives. */
 #include "udp_parts.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 #include "wire/posix/c_locale.h"
 #include "wire/posix/sparse_memory.h"
 

@@ -1,6 +1,6 @@
 /* Sets options of sockets, reads their addresses, and replaces the socket if the host has lost its address. */
 #include "udp_parts.h"
-#include "wire/advice/remedies.h"
+#include "wire/advice/words.h"
 #include "wire/posix/c_locale.h"
 
 #include <dgraft/advice.h>

@@ -1,5 +1,5 @@
-/* Chooses the words of messages that say what to do (advice.h, remedies.h). */
-#include "remedies.h"
+/* Chooses the words of messages that say what to do (advice.h, words.h). */
+#include "words.h"
 
 #include <stdatomic.h>
 #include <stdio.h>
