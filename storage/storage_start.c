@@ -378,7 +378,7 @@ static enum dgraft_status tell_damage(struct dgraft_storage *storage, struct dgr
     if (status == DGRAFT_STATUS_DAMAGED) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_DAMAGED, "%.300s, and the entry after it cannot be read either",
                              found->text);
-        dgraft_why_remedy(why, ". ", DGRAFT_REMEDY_DAMAGE);
+        dgraft_why_remedy(why, ". ", dgraft_remedy_for_damage());
     }
     return status;
 }

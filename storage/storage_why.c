@@ -36,6 +36,30 @@ void dgraft_why_remedy(struct dgraft_why *why, const char *joint, const char *re
     }
 }
 
+const char *dgraft_remedy_for_damage(void)
+{
+    return dgraft_sentence("keep this directory as it is. If the other voters have a leader, make the node a new one "
+                           "with %s. An older copy of it would lose what was acknowledged since",
+                           dgraft_words()->replace);
+}
+
+static const char *remedy_by_start(const char *then)
+{
+    return dgraft_sentence(
+        "check the disk and start the node: %s, keep the directory, and use a backup or save what can be read: %s",
+        then, dgraft_words()->rescue);
+}
+
+const char *dgraft_remedy_for_forgetting(void)
+{
+    return remedy_by_start("the others accept it again as a new member. If it is the cluster's only voter");
+}
+
+const char *dgraft_remedy_for_fetching(void)
+{
+    return remedy_by_start("it fetches what it lacks from the other members. If it is the cluster's only member");
+}
+
 void dgraft_why_place(struct dgraft_why *why, const char *path, uint64_t offset, dgraft_index index)
 {
     if (why != NULL) {
@@ -53,7 +77,7 @@ enum dgraft_status dgraft_why_foreign(struct dgraft_why *why, const char *path, 
                          "node %" PRIu32 ", store %016" PRIx64 " of cluster %.63s",
                          path, owner->node, owner->store, owner->cluster_name, expected->node, expected->store,
                          expected->cluster_name);
-    dgraft_why_remedy(why, "; ", DGRAFT_REMEDY_FOREIGN);
+    dgraft_why_remedy(why, "; ", PUT_BACK_TEXT);
     dgraft_why_place(why, path, 0, 0);
     return DGRAFT_STATUS_FOREIGN;
 }
@@ -61,7 +85,7 @@ enum dgraft_status dgraft_why_foreign(struct dgraft_why *why, const char *path, 
 enum dgraft_status dgraft_why_newer(struct dgraft_why *why, const char *path, uint64_t offset)
 {
     (void)dgraft_why_set(why, DGRAFT_STATUS_TOO_NEW, "%.250s was written by a newer version of dgraft", path);
-    dgraft_why_remedy(why, "; ", DGRAFT_REMEDY_NEWER);
+    dgraft_why_remedy(why, "; ", USE_NEWER_TEXT);
     dgraft_why_place(why, path, offset, 0);
     return DGRAFT_STATUS_TOO_NEW;
 }
@@ -74,7 +98,7 @@ static struct file_error storage_error_of(int error)
     case ENOTDIR:
         return (struct file_error){DGRAFT_STATUS_NOT_FOUND, "check the path"};
     case EIDRM:
-        return (struct file_error){DGRAFT_STATUS_NOT_FOUND, DGRAFT_ADVICE_LAST_COPY};
+        return (struct file_error){DGRAFT_STATUS_NOT_FOUND, dgraft_words_last_copy()};
     case EWOULDBLOCK:
         return (struct file_error){DGRAFT_STATUS_LOCKED, "stop that process first, or check the path"};
     default:

@@ -8,28 +8,19 @@
 #include <dgraft/storage.h>
 
 /* What to do about damage. It is defined once, so that all messages and findings agree. */
-#define DGRAFT_REMEDY_DAMAGE                                                                                           \
-    DGRAFT_REMEDY_REPLACE(                                                                                             \
-        "keep this directory as it is. If the other voters have a leader, make the node a new one with ",              \
-        ". An older copy of it would lose what was acknowledged since")
+const char *dgraft_remedy_for_damage(void);
 
-/* The same for damaged entries that do not prevent a start. If no other node has them, what can be read can be
- * saved. */
-#define DGRAFT_REMEDY_FORGET                                                                                           \
-    DGRAFT_REMEDY_START("the others accept it again as a new member. If it is the cluster's only voter")
-#define DGRAFT_REMEDY_FETCH                                                                                            \
-    DGRAFT_REMEDY_START("it fetches what it lacks from the other members. If it is the cluster's only member")
-#define DGRAFT_REMEDY_START(then)                                                                                      \
-    DGRAFT_REMEDY_RESCUE("check the disk and start the node: " then                                                    \
-                         ", keep the directory, and use a backup or save what can be read: ")
-#define DGRAFT_REMEDY_FETCHING                                                                                         \
-    dgraft_advice("check the disk; the running node fetches what it lacks from the other members",                     \
-                  "check the disk; the running node fetches what it lacks from the other members: `raftctl status` "   \
-                  "says from whom")
+/* The same for damage that does not prevent a start: the node has forgotten its promises, or must fetch entries. If no
+ * other node has what is missing, what can be read can be saved. */
+const char *dgraft_remedy_for_forgetting(void);
+const char *dgraft_remedy_for_fetching(void);
 
-#define DGRAFT_REMEDY_NEWER "use the newer program"
+#define FETCHING_NOW_TEXT                                                                                              \
+    "check the disk; the running node fetches what it lacks from the other members: `raftctl status` says from whom"
 
-#define DGRAFT_REMEDY_FOREIGN "put each file where it belongs"
+#define USE_NEWER_TEXT "use the newer program"
+
+#define PUT_BACK_TEXT "put each file where it belongs"
 
 /* The end of the sentence about a refused start, before the remedy. */
 #define DGRAFT_WHY_UNCHANGED "; nothing was changed. "

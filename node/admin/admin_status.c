@@ -3,9 +3,8 @@
 
 #include "admin_json.h"
 #include "node/metrics/health_cause.h"
+#include "wire/advice/words.h"
 #include "wire/posix/time_units.h"
-
-#include <dgraft/advice.h>
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -145,13 +144,11 @@ static void add_halted(struct dgraft_json *json, const struct admin_status *stat
     if (driver->poisoned_why.remedy != NULL || driver->waits_for_room || driver->too_old) {
         (void)snprintf(why, sizeof(why), "%s", driver->poisoned_why.text);
     } else if (status->since.contradicted) {
-        (void)snprintf(
-            why, sizeof(why),
-            dgraft_advice("%s. To follow that leader, stop node %u and give it a new directory, as after a lost disk; "
-                          "keep the old one until nothing in it is missed",
-                          "%s. To follow that leader, stop this node and make it a new directory: `raftctl format DIR "
-                          "--node %u --replace SERVERS`; keep the old one until nothing in it is missed"),
-            driver->poisoned_why.text, driver->identity.node);
+        (void)snprintf(why, sizeof(why),
+                       "%s. To follow that leader, stop this node and make it a new directory with %s%u%s; keep the "
+                       "old one until nothing in it is missed",
+                       driver->poisoned_why.text, dgraft_words()->replace_node, driver->identity.node,
+                       dgraft_words()->replace_node_end);
     } else {
         (void)snprintf(why, sizeof(why), "%s; repair the disk and start the node again", driver->poisoned_why.text);
     }

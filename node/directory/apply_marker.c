@@ -120,11 +120,7 @@ char *dgraft_apply_marker_describe(const struct apply_interruption *interruption
         return text;
     }
 
-    (void)snprintf(
-        restore, sizeof restore, "with %s%llu`",
-        DGRAFT_WORDED("", restore_to, "",
-                      dgraft_remedy("`last_index = ", "`last_index = ", "`raftctl restore NEWDIR --from DIR --to ")),
-        first - 1);
+    (void)snprintf(restore, sizeof restore, "with %s%llu`", dgraft_words()->restore_to, first - 1);
     if (interruption->times == 1) {
         (void)snprintf(text, APPLY_MARKER_TEXT_BYTES,
                        "the process last ended while it was applying entry %llu. That is harmless if it was killed, "

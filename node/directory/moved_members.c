@@ -202,7 +202,7 @@ static enum dgraft_status read_stored_members(struct dgraft_fs *fs, const char *
     if (status == DGRAFT_OK && summary.refused) {
         return dgraft_why_set(why, DGRAFT_STATUS_DAMAGED,
                               "%.300s is damaged, and its node does not start; %s says more", directory,
-                              dgraft_remedy("dgraft_inspect", "`raftctl inspect`", "`raftctl inspect`"));
+                              dgraft_words()->inspect);
     }
     return status;
 }

@@ -28,9 +28,9 @@ static void explain_missing_directory(const struct dgraft_replica *replica, cons
             why, DGRAFT_STATUS_FOREIGN,
             "%.200s is missing or empty, and the state has a `bookmark`: correct %s. If it is lost, %s",
             replica->program.directory, dgraft_words()->directory,
-            facts->is_alone ? "keep the state, and " FROM_STATE_TEXT
-                            : dgraft_join_words("move the state aside and keep it, then start with an empty one and ",
-                                                dgraft_words()->directory_lost, ""));
+            facts->is_alone ? dgraft_sentence("keep the state, and %s", dgraft_words()->restore_stored)
+                            : dgraft_sentence("move the state aside and keep it, then start with an empty one and %s",
+                                              dgraft_words()->directory_lost));
     } else if (facts->copy == COPY_NOT_TRIED) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, NOT_EMPTY_TEXT);
     } else if (facts->copy == COPY_FAILED) {
@@ -140,7 +140,7 @@ void dgraft_replica_explain_refusal(struct dgraft_replica *replica, const struct
                                     enum dgraft_status status, struct dgraft_why *why)
 {
     if (status == DGRAFT_STATUS_DAMAGED && bookmark->position.index != 0 && is_only_voter(replica)) {
-        dgraft_why_remedy(why, "; ", KEEP_STATE_TEXT(""));
+        dgraft_why_remedy(why, "; ", dgraft_words()->keep_stored);
     }
     dgraft_replica_explain_loss(replica, why);
 }

@@ -13,7 +13,6 @@
 #include "wire/advice/words.h"
 #include "wire/posix/min_max.h"
 
-#include <dgraft/advice.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
@@ -150,9 +149,7 @@ bool dgraft_stored_is_suspect(struct dgraft_fs *fs, const char *path, const stru
 static bool refuse_suspect(const struct dgraft_why *cause, struct dgraft_why *why)
 {
     (void)dgraft_why_set(why, cause->code, "%s", cause->text);
-    dgraft_why_remedy(why, "; ",
-                      dgraft_advice(dgraft_join_words(RESTORE_SUSPECT_TEXT "set ", dgraft_words()->accept_suspect, ""),
-                                    RESTORE_SUSPECT_TEXT "add --accept-suspect"));
+    dgraft_why_remedy(why, "; ", dgraft_sentence(RESTORE_SUSPECT_TEXT "add %s", dgraft_words()->accept_suspect));
     return false;
 }
 

@@ -19,7 +19,7 @@ void dgraft_stored_advise_limit(dgraft_index index, struct dgraft_why *why)
     if (why != NULL) {
         const size_t used = strlen(why->text);
         (void)snprintf(why->text + used, sizeof why->text - used, "; for that entry, give %s%" PRIu64,
-                       dgraft_advice(dgraft_words()->last_index, "--to "), index);
+                       dgraft_words()->last_index, index);
     }
 }
 

@@ -102,7 +102,7 @@ static enum dgraft_status load_snapshot(struct stored *stored, struct start_snap
 
     return dgraft_why_set(why, DGRAFT_STATUS_UNSUPPORTED,
                           "%.300s holds the state of another program, or of a newer one%s", base->path,
-                          dgraft_remedy(", or the state machine has failed", ", or `load` has failed", ""));
+                          dgraft_words()->load_failed);
 }
 
 uint64_t dgraft_stored_snapshot_time(struct dgraft_fs *fs, const char *path, const struct dgraft_snapshot *snapshot)

@@ -13,11 +13,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Put the reader's name of an option between two string literals. */
-#define WITH_BACKUP(before, after) dgraft_join_words(before, dgraft_advice(dgraft_words()->backup, "--backup"), after)
-#define WITH_LIMIT(before, after)  dgraft_join_words(before, dgraft_advice(dgraft_words()->limit, "--to"), after)
-
-#define CONTINUE_BACKUP_TEXT "use the directory of a member whose log goes further, and give this backup as "
+#define CONTINUE_BACKUP_TEXT "use the directory of a member whose log goes further, and give this backup as %s"
 
 enum { SUBJECT_BYTES = 128 };
 
@@ -130,10 +126,11 @@ enum dgraft_status dgraft_stored_refuse_early(const struct stored *stored, struc
     (void)dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND, "%.160s reaches back only to %s%s", stored->source->path,
                          dgraft_stored_entry_text(stored->own.snapshot.position.index, stored->own.log_time_ns, entry),
                          has_no_log(stored->state) ? ", because it holds one state and no log" : "");
-    return add_remedy(why, DGRAFT_STATUS_NOT_FOUND,
-                      WITH_LIMIT("use the directory of a member whose log has that point, or an older backup by "
-                                 "itself, without ",
-                                 ""));
+    return add_remedy(
+        why, DGRAFT_STATUS_NOT_FOUND,
+        dgraft_sentence(
+            "use the directory of a member whose log has that point, or an older backup by itself, without %s",
+            dgraft_words()->limit));
 }
 
 enum dgraft_status dgraft_stored_refuse_late(const struct stored *stored, struct dgraft_why *why)
@@ -145,7 +142,7 @@ enum dgraft_status dgraft_stored_refuse_late(const struct stored *stored, struct
                          dgraft_stored_entry_text(state->applied.index, state->log_time_ns, entry),
                          stored->source->last_index, has_no_log(state) ? ", and has no log" : "");
     if (has_no_log(state)) {
-        return add_remedy(why, DGRAFT_STATUS_NOT_FOUND, WITH_BACKUP(CONTINUE_BACKUP_TEXT, ""));
+        return add_remedy(why, DGRAFT_STATUS_NOT_FOUND, dgraft_sentence(CONTINUE_BACKUP_TEXT, dgraft_words()->backup));
     }
     return add_remedy(why, DGRAFT_STATUS_NOT_FOUND,
                       "choose an earlier point, or use a directory that goes further: another member's, or one of a "
@@ -197,8 +194,9 @@ static void explain_missing_base(const struct stored *stored, const char *subjec
                          dgraft_stored_entry_text(span->first, span->first_wall_ns, first), point_text(source, point),
                          unfit);
     dgraft_why_remedy(why, "; ",
-                      WITH_BACKUP("give ", " a backup of this cluster that was made between those two points, or try "
-                                           "the other members' directories"));
+                      dgraft_sentence("give %s a backup of this cluster that was made between those two points, or try "
+                                      "the other members' directories",
+                                      dgraft_words()->backup));
 }
 
 /* Says that the point is before the span at `place` in the history. */
@@ -219,8 +217,10 @@ static void explain_missing_log(const struct stored *stored, const char *subject
         (void)dgraft_why_set(why, why->code, "%s lacks the log at %s: its history begins only with %s", subject, point,
                              next);
     }
-    dgraft_why_remedy(why, "; ",
-                      WITH_LIMIT("try the other members' directories, or use an older backup by itself, without ", ""));
+    dgraft_why_remedy(
+        why, "; ",
+        dgraft_sentence("try the other members' directories, or use an older backup by itself, without %s",
+                        dgraft_words()->limit));
 }
 
 static enum dgraft_status refuse_inherited(const struct stored *stored, enum dgraft_status status,
@@ -233,12 +233,10 @@ static enum dgraft_status refuse_inherited(const struct stored *stored, enum dgr
                          "with %s",
                          point_text(stored->source, point), stored->source->path,
                          dgraft_stored_entry_text(beginning.index, beginning.time_ns, first));
-    return add_remedy(
-        why, status,
-        WITH_LIMIT(
-            "use a directory of the earlier cluster for that point. Otherwise take one of its backups from before "
-            "that point by itself, without ",
-            ""));
+    return add_remedy(why, status,
+                      dgraft_sentence("use a directory of the earlier cluster for that point. Otherwise take one of "
+                                      "its backups from before that point by itself, without %s",
+                                      dgraft_words()->limit));
 }
 
 enum dgraft_status dgraft_stored_refuse_point(const struct stored *stored, struct dgraft_why *why)
@@ -294,7 +292,8 @@ static void advise_earlier_backup(const struct stored *stored, struct own_beginn
     const struct dgraft_stored_source *source = stored->source;
     if (source->last_index == 0 && source->last_time_ns == 0) {
         dgraft_why_remedy(why, "; ",
-                          WITH_BACKUP("leave out ", ", or give it a backup that was made since that restore"));
+                          dgraft_sentence("leave out %s, or give it a backup that was made since that restore",
+                                          dgraft_words()->backup));
         return;
     }
 
@@ -302,9 +301,9 @@ static void advise_earlier_backup(const struct stored *stored, struct own_beginn
     const bool is_older = precedes(stored, beginning);
     if (is_older && within_limits(source, stored->backup.snapshot.position.index, stored->backup.log_time_ns)) {
         dgraft_why_remedy(why, "; ",
-                          WITH_LIMIT("that point is older, too, so use a directory of the earlier cluster for it. "
-                                     "Otherwise take the backup by itself, without ",
-                                     ""));
+                          dgraft_sentence("that point is older, too, so use a directory of the earlier cluster for it. "
+                                          "Otherwise take the backup by itself, without %s",
+                                          dgraft_words()->limit));
         return;
     }
     if (is_older) {
@@ -314,7 +313,9 @@ static void advise_earlier_backup(const struct stored *stored, struct own_beginn
         return;
     }
 
-    dgraft_why_remedy(why, "; ", WITH_BACKUP("give ", " a backup that was made between that restore and that point"));
+    dgraft_why_remedy(
+        why, "; ",
+        dgraft_sentence("give %s a backup that was made between that restore and that point", dgraft_words()->backup));
     if (beginning.time_ns == 0 && source->last_time_ns != 0) {
         append_text(why, ", or for a time before that restore use the earlier cluster's files");
     }
@@ -337,7 +338,8 @@ enum dgraft_status dgraft_stored_refuse_cluster(const struct stored *stored, uin
                              " (every restore makes a new cluster)",
                              source->backup, cluster, source->path, stored->state->summary.identity.cluster);
         return add_remedy(why, DGRAFT_STATUS_FOREIGN,
-                          WITH_BACKUP("use a directory and a backup of the same cluster, or leave out ", ""));
+                          dgraft_sentence("use a directory and a backup of the same cluster, or leave out %s",
+                                          dgraft_words()->backup));
     }
 
     (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
@@ -359,7 +361,8 @@ enum dgraft_status dgraft_stored_refuse_history(const struct stored *stored, str
                              "committed different entries",
                              source->backup, source->path);
         return add_remedy(why, DGRAFT_STATUS_FOREIGN,
-                          WITH_BACKUP("use a directory and a backup of the same cluster, or leave out ", ""));
+                          dgraft_sentence("use a directory and a backup of the same cluster, or leave out %s",
+                                          dgraft_words()->backup));
     }
 
     (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
@@ -380,11 +383,11 @@ void dgraft_restore_advise_point(const struct dgraft_stored_state *state, struct
     if (state->applied.index > dgraft_max(state->summary.last.index, state->summary.snapshot.index)) {
         remedy = "use that backup by itself, or with the directory of a member whose log goes further";
     } else if (has_no_log(state)) {
-        remedy = WITH_BACKUP(CONTINUE_BACKUP_TEXT, "");
+        remedy = dgraft_sentence(CONTINUE_BACKUP_TEXT, dgraft_words()->backup);
     }
 
-    const char *accept_loss = dgraft_advice(dgraft_words()->accept_loss, "--accept-loss");
-    dgraft_why_remedy(why, "; ", dgraft_join_words(remedy, ". If nothing has more, add ", accept_loss));
+    dgraft_why_remedy(why, "; ",
+                      dgraft_sentence("%s. If nothing has more, add %s", remedy, dgraft_words()->accept_loss));
 }
 
 bool dgraft_restore_is_before_beginning(struct dgraft_fs *fs, const struct dgraft_stored_source *source,

@@ -179,10 +179,10 @@ static enum dgraft_start_outcome foresee_start(const struct dgraft_verdict *verd
 
 static void advise_rescue(char remedy[DGRAFT_WHY_BYTES])
 {
-    append(remedy, "%s",
-           DGRAFT_REMEDY_RESCUE("keep the directory, and make a new cluster from a backup or from what is left: "));
-    if (dgraft_words()->rescue == NULL) {
-        append(remedy, "%s", dgraft_remedy("", ". Keep a state on disk, too: `from_state` restores that", ""));
+    append(remedy, "keep the directory, and make a new cluster from a backup or from what is left: %s",
+           dgraft_words()->rescue);
+    if (dgraft_words()->has_from_state) {
+        append(remedy, ". Keep a state on disk, too: `from_state` restores that");
     }
 }
 
@@ -194,7 +194,7 @@ static void advise_start(const struct dgraft_verdict *verdict, char remedy[DGRAF
     const bool lacks_data = summary->missing_count > 0 || summary->recovering || summary->damages == 0;
 
     /* A stored state may have entries that the log has lost. SQLite always has one, which is not read here. */
-    const bool is_outrun = summary->end_lost && dgraft_words()->replace != NULL;
+    const bool is_outrun = summary->end_lost && dgraft_words()->is_database;
     if (summary->term == DGRAFT_ARCHIVE_TERM) {
         append(remedy, ARCHIVE_DAMAGE_REMEDY);
         return;
@@ -216,22 +216,16 @@ static void advise_start(const struct dgraft_verdict *verdict, char remedy[DGRAF
                is_refused ? "a start is refused. " : "a start is refused if the database is ahead of this log. ");
         append(remedy,
                "Keep this directory as it is until the other members have a leader and a majority; "
-               "then move it aside, and make a new one with %s",
-               DGRAFT_REMEDY_REPLACE("", ""));
-        append(remedy, "%s", dgraft_words()->replace == NULL ? dgraft_remedy("", ", and an empty state", "") : "");
+               "then move it aside, and make a new one with %s%s",
+               dgraft_words()->replace, dgraft_words()->has_from_state ? ", and an empty state" : "");
     } else {
         append(remedy, "check the disk, and start the node%s: %s",
-               verdict->start == DGRAFT_START_NEEDS_ADDRESS && dgraft_words()->replace == NULL
-                   ? dgraft_remedy(" with `listen` set to its address", "", " with --listen and its address")
-                   : "",
+               verdict->start == DGRAFT_START_NEEDS_ADDRESS ? dgraft_words()->at_address : "",
                lacks_data ? "the other members send what it lacks" : "it goes on by itself");
-        append(remedy, "%s",
-               summary->end_lost
-                   ? dgraft_remedy(
-                         "",
-                         ". If it refuses because its stored state is ahead, move both aside, and set `directory_lost`",
-                         "")
-                   : "");
+        if (summary->end_lost && dgraft_words()->has_from_state) {
+            append(remedy, ". If it refuses because its stored state is ahead, move both aside, and set %s",
+                   dgraft_words()->directory_lost);
+        }
     }
     if (!verdict->is_file && verdict->members.count == 0) {
         append(remedy, ". If it is the only member and does not become healthy, ");

@@ -51,11 +51,11 @@ struct dgraft_inspect_pass {
     struct dgraft_inspect_start start;
 };
 
-/* Remedies for findings, besides DGRAFT_REMEDY_DAMAGE. */
-#define DGRAFT_REMEDY_NOTHING  "nothing"
-#define DGRAFT_REMEDY_REPAIRED "nothing: the next start repairs it"
-#define DGRAFT_REMEDY_KEPT     "check the disk and start the node: it writes again what can still be read"
-#define DGRAFT_REMEDY_WATCH    "nothing for the log; check the disk when there are more of these"
+/* Remedies for findings, besides those of storage_why.h. */
+#define NOTHING_TO_DO_TEXT  "nothing"
+#define START_REPAIRS_TEXT  "nothing: the next start repairs it"
+#define START_REWRITES_TEXT "check the disk and start the node: it writes again what can still be read"
+#define WATCH_DISK_TEXT     "nothing for the log; check the disk when there are more of these"
 
 /* Returns whether a node holds the lock of a directory. */
 bool dgraft_inspect_is_running(struct dgraft_disk *disk);

@@ -29,11 +29,11 @@ void dgraft_inspect_tell(struct dgraft_inspect_pass *pass, const char *path, uin
     }
 }
 
-/* SQLite, which has words of its own, refuses a log that ends before its database. */
+/* SQLite refuses a log that ends before its database. */
 const char *dgraft_inspect_forget_remedy(const struct dgraft_inspect_pass *pass)
 {
-    return pass->start.recovery.end_damaged && dgraft_words()->replace != NULL ? DGRAFT_REMEDY_DAMAGE
-                                                                               : DGRAFT_REMEDY_FORGET;
+    return pass->start.recovery.end_damaged && dgraft_words()->is_database ? dgraft_remedy_for_damage()
+                                                                           : dgraft_remedy_for_forgetting();
 }
 
 void dgraft_inspect_tell_lost(struct dgraft_inspect_pass *pass, const char *path, const char *text)
@@ -43,18 +43,18 @@ void dgraft_inspect_tell_lost(struct dgraft_inspect_pass *pass, const char *path
     const bool forgot = start->status == DGRAFT_OK && start->recovery.forgot;
     if (start->status == DGRAFT_OK && start->lost.count == 0 && !forgot) {
         pass->summary->mended++;
-        dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_NOTE, DGRAFT_REMEDY_WATCH,
+        dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_NOTE, WATCH_DISK_TEXT,
                             "%s; the node has all entries that it needs", text);
         return;
     }
 
-    const char *remedy = DGRAFT_REMEDY_DAMAGE;
+    const char *remedy = dgraft_remedy_for_damage();
     if (forgot) {
         remedy = dgraft_inspect_forget_remedy(pass);
     } else if (start->status == DGRAFT_OK && start->missing.count == 0) {
-        remedy = DGRAFT_REMEDY_KEPT;
+        remedy = START_REWRITES_TEXT;
     } else if (start->status == DGRAFT_OK) {
-        remedy = pass->summary->running ? DGRAFT_REMEDY_FETCHING : DGRAFT_REMEDY_FETCH;
+        remedy = pass->summary->running ? FETCHING_NOW_TEXT : dgraft_remedy_for_fetching();
     }
     dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_DAMAGE, remedy, "%s", text);
 }
@@ -74,7 +74,7 @@ void dgraft_inspect_tell_incomplete(struct dgraft_inspect_pass *pass, const char
 void dgraft_inspect_tell_newer(struct dgraft_inspect_pass *pass, const char *path, uint64_t offset)
 {
     pass->newer = true;
-    dgraft_inspect_tell(pass, path, offset, DGRAFT_SEVERITY_NEWER, DGRAFT_REMEDY_NEWER,
+    dgraft_inspect_tell(pass, path, offset, DGRAFT_SEVERITY_NEWER, USE_NEWER_TEXT,
                         "written by a newer version of dgraft");
 }
 
@@ -344,7 +344,7 @@ static void tell_damaged(struct dgraft_inspect_pass *pass, const char *path, con
 {
     enum dgraft_severity severity = DGRAFT_SEVERITY_DAMAGE;
     const char *remedy =
-        pass->single ? "inspect the directory: a younger batch may have repaired it since" : DGRAFT_REMEDY_DAMAGE;
+        pass->single ? "inspect the directory: a younger batch may have repaired it since" : dgraft_remedy_for_damage();
     char became[128] = "";
     uint64_t repaired[2];
     if (!pass->single) {
@@ -356,10 +356,10 @@ static void tell_damaged(struct dgraft_inspect_pass *pass, const char *path, con
             remedy = dgraft_inspect_forget_remedy(pass);
             break;
         case DGRAFT_FATE_MISSING:
-            remedy = pass->summary->running ? DGRAFT_REMEDY_FETCHING : DGRAFT_REMEDY_FETCH;
+            remedy = pass->summary->running ? FETCHING_NOW_TEXT : dgraft_remedy_for_fetching();
             break;
         case DGRAFT_FATE_KEPT:
-            remedy = DGRAFT_REMEDY_KEPT;
+            remedy = START_REWRITES_TEXT;
             break;
         case DGRAFT_FATE_REPAIRED:
             severity = DGRAFT_SEVERITY_NOTE;
@@ -377,7 +377,7 @@ static void tell_damaged(struct dgraft_inspect_pass *pass, const char *path, con
 
     pass->summary->mended += severity == DGRAFT_SEVERITY_NOTE ? 1 : 0;
     dgraft_inspect_tell(pass, path, batch->offset, severity,
-                        severity == DGRAFT_SEVERITY_NOTE ? DGRAFT_REMEDY_WATCH : remedy, "%s%s", what, became);
+                        severity == DGRAFT_SEVERITY_NOTE ? WATCH_DISK_TEXT : remedy, "%s%s", what, became);
 }
 
 /* Searches for a batch after a place where none can be read. A running node may have written both meanwhile: then
@@ -487,7 +487,7 @@ static int show_batches(struct dgraft_inspect_pass *pass, const char *path,
             return error;
         }
         if (scanned.look == DGRAFT_LOOK_GOOD && fenced) {
-            dgraft_inspect_tell(pass, path, offset, DGRAFT_SEVERITY_NOTE, DGRAFT_REMEDY_NOTHING,
+            dgraft_inspect_tell(pass, path, offset, DGRAFT_SEVERITY_NOTE, NOTHING_TO_DO_TEXT,
                                 "batch %" PRIu64 " is not part of the log: a later segment holds it again", number);
             return 0;
         }
@@ -555,7 +555,7 @@ static void tell_header(struct dgraft_inspect_pass *pass, const char *path, enum
                                             : dgraft_refusal_text(refusal));
     pass->broken = true;
     if (pass->single) {
-        dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_DAMAGE, DGRAFT_REMEDY_DAMAGE, "%s", text);
+        dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_DAMAGE, dgraft_remedy_for_damage(), "%s", text);
     } else {
         dgraft_inspect_tell_lost(pass, path, text);
     }
@@ -586,7 +586,7 @@ static bool judge_header(struct dgraft_inspect_pass *pass, const char *path,
     case DGRAFT_SEGMENT_FOREIGN:
         pass->broken = true;
         dgraft_inspect_tell(
-            pass, path, 0, DGRAFT_SEVERITY_DAMAGE, DGRAFT_REMEDY_FOREIGN,
+            pass, path, 0, DGRAFT_SEVERITY_DAMAGE, PUT_BACK_TEXT,
             "it belongs to node %" PRIu32 ", store %016" PRIx64 " of cluster %.63s, the directory to node "
             "%" PRIu32 ", store %016" PRIx64,
             segment->header.identity.node, segment->header.identity.store, segment->header.identity.cluster_name,
@@ -643,7 +643,7 @@ static int show_segment(struct dgraft_inspect_pass *pass, const struct dgraft_in
         return 0;
     }
     if (header->first_batch > segment->limit) {
-        dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_NOTE, DGRAFT_REMEDY_NOTHING,
+        dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_NOTE, NOTHING_TO_DO_TEXT,
                             "no batch of this segment is part of the log: a later one holds them again");
         return 0;
     }

@@ -13,7 +13,7 @@ static void show_slots(struct dgraft_inspect_pass *pass, const char *path,
             pass->visitor->state_slot(pass->visitor->context, path, &slots[i]);
         }
         if (slots[i].refusal != DGRAFT_ACCEPT && slots[i].refusal != DGRAFT_REFUSAL_VERSION) {
-            dgraft_inspect_tell(pass, path, slots[i].offset, DGRAFT_SEVERITY_NOTE, DGRAFT_REMEDY_REPAIRED,
+            dgraft_inspect_tell(pass, path, slots[i].offset, DGRAFT_SEVERITY_NOTE, START_REPAIRS_TEXT,
                                 "slot %" PRIu32 ": %s; another slot stands in", i,
                                 dgraft_refusal_text(slots[i].refusal));
         }

@@ -37,7 +37,7 @@ static int note_name(void *context, const char *name)
         names->snapshots = true;
     } else if (!dgraft_name_is_metadata(name)) {
         dgraft_disk_path(&names->pass->disk, name, path);
-        dgraft_inspect_tell(names->pass, path, 0, DGRAFT_SEVERITY_NOTE, DGRAFT_REMEDY_NOTHING,
+        dgraft_inspect_tell(names->pass, path, 0, DGRAFT_SEVERITY_NOTE, NOTHING_TO_DO_TEXT,
                             "not a file of a node's directory: ignored");
     }
     return 0;
@@ -198,7 +198,7 @@ static enum dgraft_status inspect_segments(struct dgraft_inspect_pass *pass, con
         char path[DGRAFT_DISK_PATH_BYTES];
         dgraft_disk_path(&pass->disk, "", path);
         dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_DAMAGE,
-                            pass->start.status == DGRAFT_OK ? DGRAFT_REMEDY_FETCH : DGRAFT_REMEDY_DAMAGE,
+                            pass->start.status == DGRAFT_OK ? dgraft_remedy_for_fetching() : dgraft_remedy_for_damage(),
                             "the log begins after index %" PRIu64 ", later than the newest snapshot ends: entries "
                             "between them are missing",
                             pass->log.base.index);
@@ -267,7 +267,7 @@ static enum dgraft_status inspect_snapshot(struct dgraft_inspect_pass *pass, con
             dgraft_inspect_tell_lost(pass, path, why.text);
             return inspect_older_snapshot(pass, identity);
         }
-        dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_DAMAGE, DGRAFT_REMEDY_FOREIGN, "%.400s", why.text);
+        dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_DAMAGE, PUT_BACK_TEXT, "%.400s", why.text);
         return DGRAFT_OK;
     }
     if (status != DGRAFT_OK && pass->why != NULL) {
@@ -297,7 +297,7 @@ static void tell_rest(struct dgraft_inspect_pass *pass, const char *path)
     const struct dgraft_inspect_start *start = &pass->start;
     const bool running = pass->summary->running;
     if (start->status != DGRAFT_OK && !running && !pass->newer) {
-        dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_DAMAGE, DGRAFT_REMEDY_DAMAGE,
+        dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_DAMAGE, dgraft_remedy_for_damage(),
                             "the next start refuses it: %.300s", start->why.text);
     }
     if (start->status == DGRAFT_OK && start->recovery.forgot) {
@@ -307,7 +307,7 @@ static void tell_rest(struct dgraft_inspect_pass *pass, const char *path)
 
     for (uint32_t i = 0; start->status == DGRAFT_OK && i < start->lost.count; i++) {
         dgraft_inspect_tell(
-            pass, path, 0, DGRAFT_SEVERITY_DAMAGE, running ? DGRAFT_REMEDY_FETCHING : DGRAFT_REMEDY_FETCH,
+            pass, path, 0, DGRAFT_SEVERITY_DAMAGE, running ? FETCHING_NOW_TEXT : dgraft_remedy_for_fetching(),
             "entries %" PRIu64 " to %" PRIu64 " cannot be read", start->lost.items[i].first, start->lost.items[i].last);
     }
 }
@@ -405,7 +405,7 @@ static void tell_missing_end(struct dgraft_inspect_pass *pass, const char *path,
         dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_NOTE, "try again, or stop the node first",
                             "the end of the log was not checked: the node drops segments faster than they are read");
     } else if (names->segments && pass->number == 0 && !pass->newer && pass->summary->damages == 0) {
-        dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_DAMAGE, DGRAFT_REMEDY_DAMAGE,
+        dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_DAMAGE, dgraft_remedy_for_damage(),
                             "no segment holds a batch, but every log begins with one");
     }
 }
@@ -443,7 +443,7 @@ static enum dgraft_status inspect_directory(struct dgraft_inspect_pass *pass)
 
     enum dgraft_status status = dgraft_inspect_state(pass, DGRAFT_STATE_FILE, &best);
     if (status == DGRAFT_OK && !names.segments) {
-        dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_DAMAGE, DGRAFT_REMEDY_DAMAGE, "the log is missing");
+        dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_DAMAGE, dgraft_remedy_for_damage(), "the log is missing");
     }
     if (status == DGRAFT_OK && !pass->summary->has_identity) {
         const int found = dgraft_recover_identity(&pass->disk, &pass->summary->identity);
@@ -604,7 +604,7 @@ static enum dgraft_status inspect_file(struct dgraft_inspect_pass *pass, const c
     }
     if (type == DGRAFT_FILE_SPARE) {
         pass->summary->spares = 1;
-        dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_NOTE, DGRAFT_REMEDY_NOTHING,
+        dgraft_inspect_tell(pass, path, 0, DGRAFT_SEVERITY_NOTE, NOTHING_TO_DO_TEXT,
                             "a segment prepared for later: nothing that it holds is part of the log");
         return DGRAFT_OK;
     }

@@ -66,7 +66,7 @@ enum dgraft_status dgraft_why_missing_state(struct dgraft_why *why, struct dgraf
             why, DGRAFT_STATUS_DAMAGED,
             "%.200s has a node's log or snapshot, but its `state` is not there: term and vote are lost",
             disk->directory);
-        dgraft_why_remedy(why, DGRAFT_WHY_UNCHANGED, DGRAFT_REMEDY_DAMAGE);
+        dgraft_why_remedy(why, DGRAFT_WHY_UNCHANGED, dgraft_remedy_for_damage());
         dgraft_why_place(why, disk->directory, 0, 0);
         return DGRAFT_STATUS_DAMAGED;
     }

@@ -45,7 +45,7 @@ enum dgraft_status dgraft_pass_damaged(struct dgraft_pass *pass, uint64_t sequen
                                        const char *what)
 {
     const enum dgraft_status status = describe(pass, sequence, offset, index, what);
-    dgraft_why_remedy(pass->why, DGRAFT_WHY_UNCHANGED, DGRAFT_REMEDY_DAMAGE);
+    dgraft_why_remedy(pass->why, DGRAFT_WHY_UNCHANGED, dgraft_remedy_for_damage());
     return status;
 }
 
@@ -665,7 +665,7 @@ static enum dgraft_status end_log(struct dgraft_pass *pass)
 
     (void)dgraft_why_set(pass->why, DGRAFT_STATUS_DAMAGED,
                          "%.300s, and nothing readable after it says where the log ended", out->damage.text);
-    dgraft_why_remedy(pass->why, DGRAFT_WHY_UNCHANGED, DGRAFT_REMEDY_DAMAGE);
+    dgraft_why_remedy(pass->why, DGRAFT_WHY_UNCHANGED, dgraft_remedy_for_damage());
     return DGRAFT_STATUS_DAMAGED;
 }
 

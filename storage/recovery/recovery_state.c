@@ -110,7 +110,7 @@ static enum dgraft_status forget_state(struct dgraft_pass *pass,
 static enum dgraft_status refuse_state(struct dgraft_pass *pass,
                                        const struct dgraft_state_slot slots[DGRAFT_STATE_SLOTS], const char *path)
 {
-    dgraft_why_remedy(pass->why, DGRAFT_WHY_UNCHANGED, DGRAFT_REMEDY_DAMAGE);
+    dgraft_why_remedy(pass->why, DGRAFT_WHY_UNCHANGED, dgraft_remedy_for_damage());
     dgraft_why_place(pass->why, path, 0, 0);
     return forget_state(pass, slots, DGRAFT_STATUS_DAMAGED);
 }

@@ -31,21 +31,19 @@ complain 'left for later' < <(grep -nE '\b(TODO|FIXME|XXX)\b' "${texts[@]}" | gr
 complain 'an include that climbs out of its folder' < <(grep -nE '^#include "\.\./' "${sources[@]}" | grep -v '^core/')
 complain "a name that belongs to Debian's libraft" < <(grep -nE '\braft_[a-z]+\(|#include <raft' "${sources[@]}" |
     grep -v '^tools/compare/cowsql')
-# Programs that embed the library cannot follow such messages: dgraft_advice chooses the words.
-complain 'a message of the library that names a command outside of dgraft_advice' < <(
-    printf '%s\n' "${sources[@]}" | grep -E '^(core|wire|storage|node)/' | xargs perl -0777 -ne '
+# Programs that embed the library cannot follow such messages: words.h has what they can use.
+complain 'a message of the library that names a command outside of words.c' < <(
+    printf '%s\n' "${sources[@]}" | grep -E '^(core|wire|storage|node)/' | grep -vx wire/advice/words.c | xargs perl -0777 -ne '
         s{/\*.*?\*/}{}gs;
-        s{dgraft_(?:advice|remedy)(\((?:[^()"]++|"(?:\\.|[^"\\])*+"|(?1))*+\))}{}g;
         while (/"((?:\\.|[^"\\])*)"/g) {
             my $text = $1;
-            print "$ARGV: $text\n" if $text =~ /(^|[ (`])--[a-z]|raftctl (member|status|format [-A-Z])|^format --/;
+            print "$ARGV: $text\n" if $text =~ /(^|[ (`])--[a-z]|raftctl (member|format [-A-Z])|^format --/;
         }')
 # Users of replica.h and of raftd lack the functions of node.h. The files that are left out explain mistakes in calls of it.
-complain 'a message that names a function of node.h outside of dgraft_remedy' < <(
+complain 'a message that names a function of node.h outside of words.c' < <(
     printf '%s\n' "${sources[@]}" | grep -E '^(storage|node|tools/(raftctl|common/status))/' |
         grep -vE '/(options_check|applier_bookmark|node_loop)\.c$' | xargs perl -0777 -ne '
         s{/\*.*?\*/|\x27\\?"\x27}{}gs;
-        s{dgraft_remedy\((\s*"(?:\\.|[^"\\])*+")+}{}g;
         while (/"((?:\\.|[^"\\])*)"/g) {
             my $text = $1;
             print "$ARGV: $text\n" if $text =~ /dgraft_(?!replica_|caller_|kv_|test_|sim\b|explore\b)[a-z]/;

@@ -6,11 +6,11 @@
 #include "tools/common/cli/cli_parse.h"
 #include "tools/common/cli/cli_standard.h"
 #include "tools/common/cli/cli_value.h"
+#include "tools/common/cli/cli_words.h"
 #include "tools/raftctl/bench/bench_command.h"
 #include "tools/raftctl/common/commands.h"
 
 #include <argp.h>
-#include <dgraft/advice.h>
 #include <dgraft/status.h>
 #include <poll.h>
 #include <signal.h>
@@ -259,7 +259,7 @@ int main(int argc, char **argv)
     int at = 0;
     cli_standard_files();
     cli_standard_escape();
-    dgraft_advise_commands();
+    dgraft_use_words(&cli_raftd_words);
     argp_program_version_hook = version;
     if (argc > 1 && strcasecmp(argv[1], "help") == 0) {
         argv[1] = help;

@@ -1,65 +1,83 @@
-/* Chooses a remedy that the reader of a message has. dgraft_advice tells programs from operators; this also tells programs
- * on replica.h from those on node.h, whose functions are neither in the shared library nor in Python. */
-#ifndef DGRAFT_REMEDIES_H
-#define DGRAFT_REMEDIES_H
+/* The words for a remedy that the reader of a message has. A program on replica.h lacks the functions of node.h, which
+ * are neither in the shared library nor in Python, and an operator has only commands.
+ *
+ * Each sentence is written once, where its fault is found, and takes the names from the reader's table. words.c has the
+ * library's tables, and tools/common/cli/cli_words.c those of the tools. */
+#ifndef DGRAFT_WORDS_H
+#define DGRAFT_WORDS_H
 
 #include <dgraft/advice.h>
 
-/* Notes that this process uses replica.h. Any thread may call it. */
-void dgraft_remedy_use_replica(void);
-
-/* Returns the text for users of node.h, of replica.h, or of raftd and raftctl. */
-const char *dgraft_remedy(const char *node, const char *replica, const char *commands);
-
-/* What the reader of a message can use, if a program stands between that reader and replica.h. */
+/* No text is NULL. A remark has its own leading punctuation, and is empty if it does not concern the reader. */
 struct dgraft_words {
-    /* These begin as NULL, because other readers get whole sentences of their own. */
-    const char *replace;          /* gives a member a new directory */
+    /* Ways to get a directory. */
+    const char *replace;      /* makes a new one for a member */
+    const char *replace_node; /* the same; the member's id and `replace_node_end` follow */
+    const char *replace_node_end;
     const char *rescue;           /* makes a new cluster from damaged files */
     const char *restore;          /* makes one from a backup */
     const char *restore_to;       /* the same up to an entry; its index and a backquote follow */
-    const char *restore_diverged; /* makes one from a member whose state has diverged */
+    const char *restore_diverged; /* a clause: how to go on if all states have diverged */
+    const char *restore_stored;   /* a clause: how to make a directory for a state on disk */
+    const char *keep_stored;      /* a clause: what an only voter with such a state does if its directory is useless */
 
-    /* These begin as the names in replica.h. */
-    const char *add_member;
+    /* Options of a restore. */
     const char *accept_loss;
     const char *accept_suspect;
-    const char *backup;     /* the older backup with which a restore begins */
+    const char *backup;     /* the older backup with which it begins */
     const char *limit;      /* the point at which it ends */
     const char *last_index; /* these two come directly before a number */
     const char *skip;
-    const char *timeout;
-    const char *key;
+
+    /* Options of a member. */
     const char *directory;
+    const char *directory_lost;
     const char *id;
     const char *members;
+    const char *key;
     const char *listen;
-    const char *election_timeout;
-    const char *directory_lost;
-    const char *retry; /* follows the report of a command that may have been done */
+    const char *listen_clients;
+    const char *use_udp;
+    const char *timeout;
+    const char *election_timeout;       /* a number of milliseconds and `election_timeout_zeros` follow */
+    const char *election_timeout_zeros; /* turn that number into the option's unit */
+
+    /* Operations. */
+    const char *add_member;
+    const char *force;     /* removes a member although no majority is left */
+    const char *inspect;   /* judges a directory */
+    const char *show_data; /* prints what a directory holds */
+
+    /* For a client. */
+    const char *servers;
+    const char *client_key;
+    const char *is_server_up; /* the first question to ask if no server answers */
+
+    /* Remarks. */
+    const char *at_address;   /* after "start the node", if it does not know its address */
+    const char *back_up;      /* before "keep it running", for a node that has lost its files */
+    const char *give_save;    /* after the report that the program cannot save its state */
+    const char *load_failed;  /* after the report that a snapshot is another program's */
+    const char *move_member;  /* after "give it another address" */
+    const char *retry;        /* after the report of a command that may have been done */
+    const char *tcp_with_nng; /* after the advice to listen for clients on TCP */
+
+    bool has_from_state; /* the program may keep its state on disk, and restore it with `from_state` */
+    bool is_database;    /* it is replicated SQLite, whose state is always on disk, and moves with its directory */
 };
 
-/* Sets the words for this process. They are retained. Any thread may call these. */
-void dgraft_use_words(const struct dgraft_words *words);
+/* Returns the words of this process. Any thread may call these functions. */
 const struct dgraft_words *dgraft_words(void);
 
-/* Returns three constant strings as one, which lasts as long as the process; `word` alone if there is no memory. */
-const char *dgraft_join_words(const char *before, const char *word, const char *after);
+/* Chooses the words for replica.h, unless dgraft_use_words has chosen. */
+void dgraft_words_prefer_replica(void);
 
-/* Returns the caller's word between two string literals, or `usual` if there is no such word. */
-#define DGRAFT_WORDED(before, word, after, usual)                                                                      \
-    (dgraft_words()->word != NULL ? dgraft_join_words(before, dgraft_words()->word, after) : (usual))
+/* Formats a remedy that lasts as long as the process, as `remedy` in struct dgraft_why must. Equal texts are stored
+ * once, and none is ever freed, so the arguments must be constants, such as words. */
+__attribute__((format(printf, 1, 2))) const char *dgraft_sentence(const char *format, ...);
 
-/* Puts the way to make a new directory for a member between two string literals. */
-#define DGRAFT_REMEDY_REPLACE(before, after)                                                                           \
-    DGRAFT_WORDED(before, replace, after,                                                                              \
-                  dgraft_remedy(before "dgraft_node_format_replacement" after, before "`directory_lost`" after,        \
-                                before "`raftctl format --replace`" after))
-
-/* Ends a string literal with the way to make a new cluster from damaged files. */
-#define DGRAFT_REMEDY_RESCUE(before)                                                                                   \
-    DGRAFT_WORDED(before, rescue, "",                                                                                  \
-                  dgraft_remedy(before "dgraft_stored_state_load, then dgraft_restore",                                \
-                                before "dgraft_replica_restore with `accept_loss`", DGRAFT_ADVICE_RESCUE(before)))
+/* Advice for a running node that has lost its files. It is cautious, because the node cannot know what the other
+ * members still have. */
+const char *dgraft_words_last_copy(void);
 
 #endif

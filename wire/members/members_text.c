@@ -3,7 +3,6 @@
 #include "wire/posix/c_locale.h"
 #include "wire/posix/min_max.h"
 
-#include <dgraft/advice.h>
 #include <dgraft/membership.h>
 #include <dgraft/record.h>
 #include <dgraft/transport.h>
@@ -117,9 +116,9 @@ static enum dgraft_status check_address(const struct part *part, const char *beg
     }
     if (is_anyone(begin, end)) {
         return wrong(part,
-                     "has an address that means any: write one at which the others reach the node; it may listen on "
-                     "all of its own with %s",
-                     dgraft_advice(dgraft_words()->listen, "raftd --listen"));
+                     "has an address that means any: write one at which the others reach the node. The node itself may "
+                     "listen on all of its addresses with %s",
+                     dgraft_words()->listen);
     }
 
     /* The port follows the last colon, because an IPv6 address has colons of its own. */

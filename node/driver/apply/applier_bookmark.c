@@ -156,8 +156,6 @@ static enum dgraft_status compare(struct applier *applier, dgraft_index index, s
                : dgraft_applier_bookmark_differs(applier, why);
 }
 
-#define KEEP_DATA_TEXT "No other node has this data, so keep it: put back the directory that belongs to it, or "
-
 /* The log ends before the data: never build on both. Without other voters, nobody else has what the data holds. */
 static enum dgraft_status refuse_short_log(const struct applier *applier, const struct dgraft_found *found,
                                            struct dgraft_why *why)
@@ -176,12 +174,12 @@ static enum dgraft_status refuse_short_log(const struct applier *applier, const 
     dgraft_why_remedy(
         why, ". ",
         status != DGRAFT_OK || repair != START_REPAIRS_ALL
-            ? dgraft_remedy(KEEP_DATA_TEXT "make a new one from the data with dgraft_restore",
-                            DGRAFT_WORDED(KEEP_DATA_TEXT "use ", rescue, "", KEEP_DATA_TEXT FROM_STATE_TEXT), "")
-            : DGRAFT_REMEDY_REPLACE("Put back the directory that belongs to the data. If it is lost, "
-                                    "move the data aside and keep it, and "
-                                    "make a new one with ",
-                                    ", which a leader fills"));
+            ? dgraft_sentence(
+                  "No other node has this data, so keep it: put back the directory that belongs to it, or %s",
+                  dgraft_words()->restore_stored)
+            : dgraft_sentence("Put back the directory that belongs to the data. If it is lost, move the data aside and "
+                              "keep it, and make a new one with %s, which a leader fills",
+                              dgraft_words()->replace));
     return DGRAFT_STATUS_FOREIGN;
 }
 

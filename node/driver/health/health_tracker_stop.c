@@ -15,7 +15,7 @@
 
 #include <string.h>
 
-#define CAUSE_BYTES_MAX 350u /* leaves space for DGRAFT_ADVICE_LAST_COPY */
+#define CAUSE_BYTES_MAX 350u /* leaves space for dgraft_words_last_copy */
 
 /* Everything acknowledged would then be lost when the process ends. A node that has halted already checks, too,
  * because it has advised a restart. */
@@ -136,7 +136,7 @@ bool dgraft_health_tracker_lose_files(struct health_tracker *health_tracker, con
     (void)dgraft_why_set(&lost, why->code, "%.*s", (int)dgraft_min(cause_bytes, CAUSE_BYTES_MAX), why->text);
     const bool is_on_disk = dgraft_applier_rebuilds(health_tracker->applier) &&
                             dgraft_machine_starts_quickly(&health_tracker->base->options.machine);
-    dgraft_why_remedy(&lost, "; ", is_on_disk ? KEEP_STATE_TEXT("") : DGRAFT_ADVICE_LAST_COPY);
+    dgraft_why_remedy(&lost, "; ", is_on_disk ? dgraft_words()->keep_stored : dgraft_words_last_copy());
     dgraft_why_place(&lost, why->path, why->offset, why->index);
     health_tracker->stop.files_lost = true;
     return stop_taking_part(health_tracker, &lost);

@@ -77,7 +77,7 @@ static enum dgraft_status decode_members(const struct log *log, dgraft_index ind
         return dgraft_why_set(why, DGRAFT_STATUS_DAMAGED,
                               "%s: the entry at index %llu should say who the members are, and does not; "
                               "keep this directory as it is, and make the node a new one with %s",
-                              log->base->options.directory, (unsigned long long)index, DGRAFT_REMEDY_REPLACE("", ""));
+                              log->base->options.directory, (unsigned long long)index, dgraft_words()->replace);
     }
     return DGRAFT_OK;
 }

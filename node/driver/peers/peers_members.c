@@ -64,10 +64,8 @@ static void reach(struct peers *peers, dgraft_node_id id, const char *address)
                         "node %u cannot be reached at %s: only the udp transport supports IPv6 link-local addresses. "
                         "%s",
                         id, address,
-                        dgraft_remedy("Give it another address, or open all nodes with DGRAFT_CARRIER_UDP",
-                                      "Give it another address",
-                                      "Give it another address with `raftctl member move`, or start all nodes with "
-                                      "--carrier udp"));
+                        dgraft_sentence("Give it another address%s, or use %s on all nodes",
+                                        dgraft_words()->move_member, dgraft_words()->use_udp));
         return;
     }
 

@@ -430,11 +430,9 @@ static void check_rtts(struct peers *peers)
         dgraft_base_log(peers->base, DGRAFT_LOG_WARNING,
                         "it takes %llu ms until a majority of the members answers, which is too long for an election "
                         "timeout of %llu ms: there may be no leader, or none that lasts. Start all nodes with "
-                        "%s%s %llu%s",
-                        rtt_ms, (unsigned long long)(timeout_ns(peers) / NS_PER_MS),
-                        dgraft_remedy("`election_timeout_ns`", dgraft_words()->election_timeout, "--election-timeout"),
-                        dgraft_remedy(" set to", " set to", ""), (TIMEOUT_RTTS * rtt_ms + 99) / 100 * 100,
-                        dgraft_remedy("000000", "", ""));
+                        "%s%llu%s",
+                        rtt_ms, (unsigned long long)(timeout_ns(peers) / NS_PER_MS), dgraft_words()->election_timeout,
+                        (TIMEOUT_RTTS * rtt_ms + 99) / 100 * 100, dgraft_words()->election_timeout_zeros);
     }
 }
 

@@ -2,7 +2,6 @@
  * peer. */
 #include "peers_parts.h"
 
-#include <dgraft/advice.h>
 #include <string.h>
 
 void dgraft_peers_open(struct peers *peers, struct log *log, const struct dgraft_members *given)
@@ -62,27 +61,24 @@ static bool recovers(struct peers *peers, dgraft_node_id id)
     return false;
 }
 
-static const char *where_it_is(void)
-{
-    return dgraft_advice("", ": `raftctl status` says where it is");
-}
-
 void dgraft_peers_report_foreign(struct peers *peers, dgraft_node_id id, uint64_t disk_id)
 {
     if (recovers(peers, id)) {
         dgraft_base_log(
             peers->base, DGRAFT_LOG_WARNING,
             "node %u has a new disk, id %016llx, or has lost its term, vote or log tail. The leader brings it up to "
-            "date by itself, as a learner first. If another node %u runs, stop the one with the wrong disk%s",
-            id, (unsigned long long)disk_id, id, where_it_is());
+            "date by itself, as a learner first. If another node %u runs, stop the one with the wrong disk: `raftctl "
+            "status` says where it is",
+            id, (unsigned long long)disk_id, id);
         return;
     }
 
     dgraft_base_log(peers->base, DGRAFT_LOG_ERROR,
                     "node %u has the disk id %016llx, which is not the one known of it, so its votes are ignored. If "
-                    "another node %u runs, one of them has the wrong disk: stop that one%s. Otherwise its disk was "
+                    "another node %u runs, one of them has the wrong disk: stop that one: `raftctl status` says where "
+                    "it is. Otherwise its disk was "
                     "wiped or exchanged: remove node %u and add it again",
-                    id, (unsigned long long)disk_id, id, where_it_is(), id);
+                    id, (unsigned long long)disk_id, id, id);
 }
 
 const char *dgraft_peers_check(const struct peers *peers, const struct dgraft_core_status *core)

@@ -2,28 +2,10 @@
 #include "peers_parts.h"
 #include "wire/advice/words.h"
 
-#include <stdio.h>
-
-enum { ADVICE_BYTES = 80 };
-
-/* Writes how to make a new directory for a member. Returns the text. */
-static const char *replacement_advice(dgraft_node_id id, char advice[ADVICE_BYTES])
-{
-    if (dgraft_words()->replace != NULL) {
-        return dgraft_words()->replace;
-    }
-    (void)snprintf(advice, ADVICE_BYTES, "%s %u%s",
-                   dgraft_remedy("dgraft_node_format_replacement for node", "`directory_lost` for node",
-                                 "`raftctl format DIR --node"),
-                   id, dgraft_advice("", " --replace SERVERS`"));
-    return advice;
-}
-
 /* If the list of members here lacks the node, or this one, the list may be outdated:
  * then the other node's data is not to be given up. */
 void dgraft_peers_warn_other_cluster(struct peers *peers, dgraft_node_id id)
 {
-    char advice[ADVICE_BYTES];
     const struct peer_handshake *peer = &peers->of[id].handshake;
     const dgraft_node_id self = peers->base->identity.node;
     if (dgraft_members_find(&peers->members.now, id) == NULL ||
@@ -31,28 +13,28 @@ void dgraft_peers_warn_other_cluster(struct peers *peers, dgraft_node_id id)
         dgraft_base_log(peers->base, DGRAFT_LOG_ERROR,
                         "node %u's disk (id %016llx) belongs to another cluster of the same name, or this node was "
                         "removed from its cluster long ago: the two exchange nothing. If this node is to join node "
-                        "%u's cluster, stop it, move %.200s aside, and make a new directory with %s",
+                        "%u's cluster, stop it, move %.200s aside, and make a new directory with %s%u%s",
                         id, (unsigned long long)peer->disk_id, id, peers->base->options.directory,
-                        replacement_advice(self, advice));
+                        dgraft_words()->replace_node, self, dgraft_words()->replace_node_end);
     } else {
         dgraft_base_log(peers->base, DGRAFT_LOG_ERROR,
                         "node %u's disk (id %016llx) belongs to another cluster of the same name and members: the two "
                         "exchange nothing. If node %u is to join this one, stop it, move its directory aside, which "
-                        "may hold that cluster's only data, and make a new one with %s",
-                        id, (unsigned long long)peer->disk_id, id, replacement_advice(id, advice));
+                        "may hold that cluster's only data, and make a new one with %s%u%s",
+                        id, (unsigned long long)peer->disk_id, id, dgraft_words()->replace_node, id,
+                        dgraft_words()->replace_node_end);
     }
 }
 
 void dgraft_peers_warn_remembered(struct peers *peers, dgraft_node_id by)
 {
     const struct base *base = peers->base;
-    char advice[ADVICE_BYTES];
     dgraft_base_log(
         peers->base, DGRAFT_LOG_ERROR,
         "node %u remembers another disk of node %u: this cluster exists already, and this new disk "
         "does not vote. If another node %u runs, this one was made with the wrong number. To keep the "
-        "cluster's data, move %.200s aside and make it again with %s. Node %u may hold the last copy of that "
+        "cluster's data, move %.200s aside and make it again with %s%u%s. Node %u may hold the last copy of that "
         "data: format it again only if the data is no longer wanted",
-        by, base->identity.node, base->identity.node, base->options.directory,
-        replacement_advice(base->identity.node, advice), by);
+        by, base->identity.node, base->identity.node, base->options.directory, dgraft_words()->replace_node,
+        base->identity.node, dgraft_words()->replace_node_end, by);
 }

@@ -53,7 +53,7 @@ void dgraft_change_explain(const struct dgraft_members *members, dgraft_node_id 
                         "without node %u the voters that answer and keep up would be no majority, and nothing could be "
                         "written until others return or catch up (%s does it anyway); first start, wait for or "
                         "remove",
-                        member, dgraft_remedy("`force`, or raftctl's --force,", "raftctl's --force", "--force"));
+                        member, dgraft_words()->force);
     const char *separator = " node";
     for (; lacks != 0 && used >= 0 && (size_t)used < why_bytes; lacks &= lacks - 1) {
         const struct dgraft_member *silent = dgraft_members_find(members, dgraft_node_set_first(lacks));

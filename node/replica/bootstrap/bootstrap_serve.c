@@ -135,9 +135,9 @@ void dgraft_replica_answer_join(const struct dgraft_replica *replica, struct dgr
     }
     if (wanted == NULL) {
         reply_text(reply, DGRAFT_CLIENT_BUSY,
-                   dgraft_join_words(
-                       "its list of members is an older one: start it again with yours, or add this member with ",
-                       dgraft_words()->add_member, ""));
+                   dgraft_sentence(
+                       "its list of members is an older one: start it again with yours, or add this member with %s",
+                       dgraft_words()->add_member));
         return;
     }
     add_member(driver, request, wanted);
@@ -199,12 +199,13 @@ void dgraft_replica_answer_who(const struct dgraft_replica *replica, struct dgra
         if (object_to_removed(driver, request)) {
             return;
         }
-        reply_text(reply, DGRAFT_CLIENT_BUSY,
-                   member != NULL
-                       ? "it was started with another list of members"
-                       : dgraft_join_words(
-                             "it was started with another list of members: correct the list, or add this member with ",
-                             dgraft_words()->add_member, ""));
+        reply_text(
+            reply, DGRAFT_CLIENT_BUSY,
+            member != NULL
+                ? "it was started with another list of members"
+                : dgraft_sentence(
+                      "it was started with another list of members: correct the list, or add this member with %s",
+                      dgraft_words()->add_member));
         return;
     }
     reply_known(reply, status.identity.cluster, what_is_known(&status.members, member, joins));

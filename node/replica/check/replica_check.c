@@ -178,7 +178,7 @@ enum dgraft_replica_finding dgraft_replica_check_own(const struct dgraft_replica
         whole.options.pause_ms = check->pause_ms != 0 ? check->pause_ms : PAUSE_MS;
         whole.options.timeout_ms = check->timeout_ms != 0 ? check->timeout_ms : TIMEOUT_MS;
         (void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
-        dgraft_remedy_use_replica();
+        dgraft_words_prefer_replica();
         if (dgraft_check_is_on_disk(&whole)) {
             check_in_folder(&whole, &verdict);
         } else {

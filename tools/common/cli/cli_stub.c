@@ -1,5 +1,5 @@
 #include "cli_stub.h"
-#include "wire/advice/words.h"
+#include "cli_words.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -82,44 +82,16 @@ bool cli_stub_find_replica(const char *path, char replica[PATH_MAX])
            access(replica, F_OK) == 0;
 }
 
-#define COMMAND_WORDS                                                                                                  \
-    .replace = "`" CLI_STUB_PROGRAM                                                                                    \
-               " serve --as-owner --directory-lost DATABASE` (without the old " CLI_STUB_REPLICA_NAME "/)",            \
-    .rescue = "`" CLI_STUB_PROGRAM " restore DATABASE NEW --accept-loss`",                                             \
-    .restore = "`" CLI_STUB_PROGRAM " restore`", .restore_to = "`" CLI_STUB_PROGRAM " restore DATABASE NEW --to ",     \
-    .restore_diverged = "give a `raftctl backup --force` to `" CLI_STUB_PROGRAM " restore --accept-suspect`",          \
-    .add_member = "`raftctl member add`", .accept_loss = "--accept-loss", .accept_suspect = "--accept-suspect",        \
-    .backup = "--backup", .limit = "--to", .last_index = "--to ", .skip = "--skip ", .directory = "the path",          \
-    .retry = ""
-
-static const struct dgraft_words setting_words = {COMMAND_WORDS,
-                                                  .timeout = "`wait_ms`",
-                                                  .key = "`key`",
-                                                  .id = "`id`",
-                                                  .members = "`members`",
-                                                  .listen = "`listen`",
-                                                  .election_timeout = "`election_timeout_ms`",
-                                                  .directory_lost = "directory_lost=1"};
-
-static const struct dgraft_words option_words = {COMMAND_WORDS,
-                                                 .timeout = "`wait_ms`",
-                                                 .key = "--key",
-                                                 .id = "--id",
-                                                 .members = "--members",
-                                                 .listen = "--listen",
-                                                 .election_timeout = "--election-timeout-ms",
-                                                 .directory_lost = "--directory-lost"};
-
 void cli_stub_use_words(void)
 {
-    if (dgraft_words() != &option_words) {
-        dgraft_use_words(&setting_words);
+    if (dgraft_words() != &cli_sqlite_option_words) {
+        dgraft_use_words(&cli_sqlite_setting_words);
     }
 }
 
 void cli_stub_use_options(void)
 {
-    dgraft_use_words(&option_words);
+    dgraft_use_words(&cli_sqlite_option_words);
 }
 
 void cli_stub_note_program(const char *program)

@@ -15,7 +15,7 @@ static void add_replace(struct line *line, const struct status_judgement *judged
 {
     const struct status_row *leader = judged->best;
     char server[DGRAFT_ADDRESS_TEXT_BYTES];
-    if (dgraft_words()->replace != NULL) {
+    if (dgraft_words()->is_database) {
         line_add(line, "%s", dgraft_words()->replace);
         return;
     }

@@ -6,8 +6,8 @@
 #include "status_line.h"
 #include "wire/advice/remedy_table.h"
 
-#define SURVIVOR_TEXT "`raftctl verify` on the directories that are left names the one for "
-#define RESTORE_TEXT  DGRAFT_WORDED(SURVIVOR_TEXT, restore, "", SURVIVOR_TEXT "`raftctl restore`")
+#define RESTORE_TEXT                                                                                                   \
+    dgraft_sentence("`raftctl verify` on the directories that are left names the one for %s", dgraft_words()->restore)
 
 /* status_remedy.c: ends the description of a member's fault with its remedy, which depends on the rest of the cluster. */
 void status_text_remedy(struct line *line, const struct status_judgement *judged, uint64_t node, enum trouble trouble);

@@ -7,42 +7,29 @@
 #include "tools/common/kv/kv_owner.h"
 #include "tools/common/kv/kv_snapshot.h"
 #include "tools/raftctl/input/input_files.h"
-#include "wire/advice/words.h"
 
 #include <string.h>
 
-#define REPLICA_CLUSTER "replica" /* the name of every cluster that replica.h has made */
-
-static void note_name(void *is_replica, const char *path, const struct dgraft_state_slot *slot)
+/* Once a stub file or a directory has named replicated SQLite, that holds: its snapshots may be missing or damaged. */
+void finding_use_words(const struct dgraft_words *words)
 {
-    (void)path;
-    *(bool *)is_replica |= slot->refusal == DGRAFT_ACCEPT && strcmp(slot->identity.cluster_name, REPLICA_CLUSTER) == 0;
+    if (!dgraft_words()->is_database) {
+        dgraft_use_words(words);
+    }
 }
 
 void finding_note_foreign(const char *path)
 {
-    char state[PATH_MAX];
     uint8_t magic[sizeof CLI_STUB_STATE_MAGIC - 1];
-    bool is_replica = false;
-    struct dgraft_inspect_summary summary;
-
-    dgraft_advise_functions();
-    (void)snprintf(state, sizeof state, "%s/state", path);
-    if (kv_state_head_read(input_fs(), path, magic, sizeof magic) &&
-        memcmp(magic, CLI_STUB_STATE_MAGIC, sizeof magic) == 0) {
-        cli_stub_use_words();
-    } else if (dgraft_inspect(input_fs(), state,
-                              &(struct dgraft_inspect_visitor){.context = &is_replica, .state_slot = note_name},
-                              &summary, NULL) == DGRAFT_OK &&
-               is_replica) {
-        dgraft_remedy_use_replica();
-    }
+    const bool is_database = kv_state_head_read(input_fs(), path, magic, sizeof magic) &&
+                             memcmp(magic, CLI_STUB_STATE_MAGIC, sizeof magic) == 0;
+    finding_use_words(is_database ? &cli_sqlite_setting_words : &cli_other_program_words);
 }
 
 bool finding_note_owner(const char *path)
 {
     if (!kv_foreign(input_fs(), path, NULL)) {
-        dgraft_advise_commands();
+        finding_use_words(&cli_raftd_words);
         return false;
     }
     finding_note_foreign(path);

@@ -2,6 +2,8 @@
 #ifndef RAFTCTL_FINDING_REPORT_H
 #define RAFTCTL_FINDING_REPORT_H
 
+#include "tools/common/cli/cli_words.h"
+
 #include <dgraft/verdict.h>
 #include <jansson.h>
 
@@ -12,6 +14,9 @@ bool finding_note_owner(const char *path);
 
 /* The same for files that are known to be another program's. */
 void finding_note_foreign(const char *path);
+
+/* Words the remedies for the owner of the files, unless that is already known to be replicated SQLite. */
+void finding_use_words(const struct dgraft_words *words);
 
 /* As dgraft_judge. A snapshot of raftd is loaded, too, in little memory. */
 enum dgraft_status finding_judge(struct dgraft_fs *fs, const char *path, struct dgraft_verdict *verdict,

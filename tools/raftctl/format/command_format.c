@@ -11,7 +11,6 @@
 #include "tools/raftctl/input/input_files.h"
 
 #include <argp.h>
-#include <dgraft/advice.h>
 #include <dgraft/inspect.h>
 #include <dgraft/node.h>
 #include <inttypes.h>
@@ -86,7 +85,7 @@ static enum dgraft_status format_initial_member(struct format_arguments *argumen
                                      .skip = arguments->skip,
                                      .restored = restored};
     arguments->other_program = finding_note_owner(arguments->from.path);
-    dgraft_advise_commands(); /* a refusal is about this command's options */
+    finding_use_words(&cli_raftd_words); /* a refusal is about this command's options */
     point_warn_of_findings(&arguments->from, FINDINGS_AS_TEXT);
     if (arguments->accept_loss) {
         input_rebuild_headers(arguments->from.path);

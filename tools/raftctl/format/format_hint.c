@@ -80,7 +80,7 @@ void format_print_hint(const struct format_arguments *arguments, const struct fo
                      arguments->node, directory);
         return;
     }
-    if (dgraft_words()->restore != NULL) {
+    if (dgraft_words()->is_database) {
         (void)printf("this is only a part of an SQLite member, and cannot be opened by itself. Make a whole one with "
                      "`" CLI_STUB_PROGRAM " %s`\n",
                      arguments->join != NULL ? "serve" : "restore");

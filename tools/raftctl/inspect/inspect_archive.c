@@ -12,7 +12,6 @@
 #include "wire/posix/min_max.h"
 #include "wire/posix/time_units.h"
 
-#include <dgraft/advice.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -290,7 +289,7 @@ bool inspect_show_archive(FILE *stream, struct dgraft_fs *fs, const char *path, 
     struct stored_folders folders;
     struct dgraft_why why;
     char text[2 * DGRAFT_WHY_BYTES];
-    dgraft_advise_commands();
+    finding_use_words(&cli_raftd_words);
     if (archive_folders_read(fs, path, &folders, &why) != DGRAFT_OK) {
         (void)snprintf(text, sizeof text, "unreadable: %s", why.text);
         print_verdict(&report, "unreadable", text);

@@ -6,7 +6,6 @@
 #include "tools/common/cli/cli_stub.h"
 #include "tools/common/kv/kv_owner.h"
 #include "tools/raftctl/common/finding_report.h"
-#include "wire/advice/words.h"
 
 #include <dgraft/program.h>
 #include <string.h>
@@ -102,7 +101,7 @@ static void judge_path(struct dgraft_fs *fs, const char *path, struct first_pass
 static bool judge_with_owner(struct dgraft_fs *fs, const char *path, struct first_pass *pass,
                              struct inspect_result *result)
 {
-    dgraft_advise_commands();
+    finding_use_words(&cli_raftd_words);
     judge_path(fs, path, pass, result);
 
     const bool is_healthy = inspect_healthy(result);

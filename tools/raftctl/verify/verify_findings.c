@@ -3,32 +3,32 @@
 #include "verify_merge.h"
 #include "wire/advice/words.h"
 
-#include <dgraft/advice.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 /* What to do about entries that some nodes lack. Each entry has one of these, whichever finding is about it. */
-#define FETCH_START                                                                                                    \
-    "start it together with all others, and it fetches them. Keep the directories that hold them unchanged until then"
-#define RESCUE_START                                                                                                   \
-    "start none of the nodes: those that can vote would elect a leader without these entries, or none. Copy the "      \
-    "directories that hold them, and make a new cluster of one: "
-#define SIDES_START                                                                                                    \
-    "start none of the nodes, and keep all directories and flight records. If some of them were set back to older "    \
-    "copies, each side holds confirmed writes that the other lacks: compare them with "
-#define FETCH_TEXT                                                                                                     \
-    dgraft_advice(FETCH_START, FETCH_START ". If raftd asks for the node's address, name it with --listen")
-#define RESCUE_TEXT DGRAFT_REMEDY_RESCUE(RESCUE_START)
-#define SIDES_TEXT                                                                                                     \
-    DGRAFT_WORDED(                                                                                                     \
-        SIDES_START "`raftctl log`, and make a new cluster of the better one: ", rescue,                               \
-        ". If nobody did that, report it",                                                                             \
-        dgraft_advice(SIDES_START "`raftctl log DIR`, and make a new cluster of the better one with "                  \
-                                  "`raftctl restore`. If nobody did that, report it",                                  \
-                      SIDES_START                                                                                      \
-                      "`raftctl list --files DIR`, and make a new cluster of the better one: `raftctl restore "        \
-                      "NEWDIR --from DIR --accept-loss`. If nobody did that, report it"))
+static const char *fetch_remedy(void)
+{
+    return dgraft_sentence("start it together with all others, and it fetches them. Keep the directories that hold "
+                           "them unchanged until then. If the node asks for its address, name it with %s",
+                           dgraft_words()->listen);
+}
+
+static const char *rescue_remedy(void)
+{
+    return dgraft_sentence("start none of the nodes: those that can vote would elect a leader without these entries, "
+                           "or none. Copy the directories that hold them, and make a new cluster of one: %s",
+                           dgraft_words()->rescue);
+}
+
+static const char *sides_remedy(void)
+{
+    return dgraft_sentence("start none of the nodes, and keep all directories and flight records. If some of them were "
+                           "set back to older copies, each side holds confirmed writes that the other lacks: compare "
+                           "them with %s, and make a new cluster of the better one: %s. If nobody did that, report it",
+                           dgraft_words()->show_data, dgraft_words()->rescue);
+}
 
 /* "entry 5", or "entries 5 to 9". */
 static const char *stretch(const struct run *run, char text[64])
@@ -66,7 +66,7 @@ void verify_report_repair(struct merge *merge, const struct run *run)
 
     (void)verify_names(merge->report, run->of, who, sizeof(who));
     (void)verify_names(merge->report, run->holders, from, sizeof(from));
-    const char *remedy = merge->contradicted ? SIDES_TEXT : run->stuck ? RESCUE_TEXT : FETCH_TEXT;
+    const char *remedy = merge->contradicted ? sides_remedy() : run->stuck ? rescue_remedy() : fetch_remedy();
     if (run->holders == 0) {
         verify_tell(merge->report, finding_of(VERIFY_REPAIR, run), nowhere(merge),
                     "%s has lost %s, and none of these directories has an intact copy", who, stretch(run, what));
@@ -84,7 +84,7 @@ void verify_report_differ(struct merge *merge, const struct run *run)
     char who[256];
     char what[64];
     (void)verify_names(merge->report, run->of, who, sizeof(who));
-    verify_tell(merge->report, finding_of(VERIFY_DIFFER, run), SIDES_TEXT,
+    verify_tell(merge->report, finding_of(VERIFY_DIFFER, run), sides_remedy(),
                 "%s: the copies on %s have the same term, but different bytes", stretch(run, what), who);
 }
 
@@ -93,7 +93,7 @@ void verify_report_committed(struct merge *merge, const struct run *run)
     char who[256];
     char what[64];
     (void)verify_names(merge->report, run->of, who, sizeof(who));
-    verify_tell(merge->report, finding_of(VERIFY_COMMITTED, run), SIDES_TEXT,
+    verify_tell(merge->report, finding_of(VERIFY_COMMITTED, run), sides_remedy(),
                 "%s: the committed copies on %s have different terms", stretch(run, what), who);
 }
 
@@ -110,8 +110,8 @@ void verify_report_covered(struct merge *merge, const struct run *run)
     } else {
         verify_tell(merge->report, finding,
                     run->holders == 0     ? nowhere(merge)
-                    : merge->contradicted ? SIDES_TEXT
-                    : run->stuck          ? RESCUE_TEXT
+                    : merge->contradicted ? sides_remedy()
+                    : run->stuck          ? rescue_remedy()
                                           : "start all nodes together: those that lack it fetch it",
                     "no majority holds %s, which is committed: intact on %s", stretch(run, what), who);
     }
@@ -120,7 +120,7 @@ void verify_report_covered(struct merge *merge, const struct run *run)
 void verify_report_parted(struct merge *merge, const struct run *run)
 {
     char who[128];
-    verify_tell(merge->report, finding_of(VERIFY_PARTED, run), SIDES_TEXT,
+    verify_tell(merge->report, finding_of(VERIFY_PARTED, run), sides_remedy(),
                 "the logs of %s differ at index %" PRIu64 " and agree again at %" PRIu64,
                 verify_names(merge->report, run->of, who, sizeof(who)), run->first, run->last);
 }
@@ -156,7 +156,7 @@ void verify_report_fork(struct merge *merge, const struct fork *fork)
                                            .first = fork->index,
                                            .last = fork->index};
     verify_tell(merge->report, finding,
-                merge->contradicted ? SIDES_TEXT : "nothing: the leader replaces entries that were never committed",
+                merge->contradicted ? sides_remedy() : "nothing: the leader replaces entries that were never committed",
                 "the logs part at entry %" PRIu64 "%s: %s", fork->index,
                 fork->exact ? "" : ", or at an earlier one that cannot be compared", fork->sides);
 }

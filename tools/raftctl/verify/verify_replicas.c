@@ -208,8 +208,8 @@ static void judge_one(struct verify_report *report, unsigned number)
             return;
         }
         verify_tell(report, finding,
-                    DGRAFT_REMEDY_REPLACE(
-                        "start the node with its newest directory, or keep this one and make a new one: ", ""),
+                    dgraft_sentence("start the node with its newest directory, or keep this one and make a new one: %s",
+                                    dgraft_words()->replace),
                     "%.200s: the members know node %u by its disk id %016" PRIx64 ", and this is disk id %016" PRIx64
                     ": its votes and entries are ignored",
                     replica->path, node, store, replica->summary.identity.store);

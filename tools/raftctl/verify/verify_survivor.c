@@ -51,7 +51,7 @@ static void tell_survivor(struct verify_report *report, const struct verify_repl
                    "start the other members if you can. Only if they are lost for good, stop all nodes, keep their "
                    "directories, and restore %s: %s",
                    fit != NULL ? "this one on every member" : "a backup, or what is left of this one",
-                   DGRAFT_WORDED("", rescue, "", DGRAFT_ADVICE_RESCUE("")));
+                   dgraft_words()->rescue);
     report->survivor = fit;
     verify_tell(
         report,

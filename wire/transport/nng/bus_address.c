@@ -1,8 +1,8 @@
 /* Converts the bus transport's addresses between the forms that people write, that nng needs, and that a received
  * message has. */
 #include "bus_parts.h"
+#include "wire/advice/words.h"
 
-#include <dgraft/advice.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -102,7 +102,7 @@ enum dgraft_status dgraft_bus_url(const char *text, enum dgraft_udp_port port, c
             why, why_bytes,
             "cannot listen on %.80s: only the udp transport supports IPv6 link-local addresses. Use another address "
             "of this host, or %s on all nodes",
-            text, dgraft_advice("DGRAFT_CARRIER_UDP", "--carrier udp"));
+            text, dgraft_words()->use_udp);
         return DGRAFT_STATUS_ADDRESS;
     }
     if (status == DGRAFT_OK) {

@@ -16,11 +16,11 @@
  *   - nng 1.9 to 1.11 free a dialer whose attempt is just completing, and abort (nng's issue 2208). */
 #include "nng_endpoints.h"
 
+#include "wire/advice/words.h"
 #include "wire/posix/clock.h"
 #include "wire/posix/library_thread.h"
 #include "wire/posix/time_units.h"
 
-#include <dgraft/advice.h>
 #include <netdb.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -151,8 +151,7 @@ static void explain_listen_error(int error, const char *url, char *why, size_t w
         (void)snprintf(why, why_bytes,
                        "cannot listen on %.80s: nng refuses %s on a host that has it only on loopback. Use another "
                        "address of this host, or %s on all nodes",
-                       url, strchr(url, '[') != NULL ? "IPv6" : "IPv4",
-                       dgraft_advice("DGRAFT_CARRIER_UDP", "--carrier udp"));
+                       url, strchr(url, '[') != NULL ? "IPv6" : "IPv4", dgraft_words()->use_udp);
     } else if (error == NNG_EADDRINVAL && strstr(url, ":///") == NULL) {
         (void)snprintf(why, why_bytes, "cannot listen on %.80s: this host does not have that address", url);
     } else {

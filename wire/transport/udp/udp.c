@@ -4,7 +4,6 @@
 #include "wire/posix/c_locale.h"
 #include "wire/posix/sparse_memory.h"
 
-#include <dgraft/advice.h>
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -80,13 +79,8 @@ void dgraft_udp_names_take(struct dgraft_udp *udp)
         if (id == udp->self) {
             dgraft_udp_listen_move(udp, &address);
         } else if (address.size == 0) {
-            report_family(
-                udp, id,
-                udp->family == AF_INET
-                    ? dgraft_advice(dgraft_join_words("set this node's ", dgraft_words()->listen, " to [::]:PORT"),
-                                    "start this node with --listen [::]:PORT")
-                    : dgraft_advice(dgraft_join_words("set this node's ", dgraft_words()->listen, " to 0.0.0.0:PORT"),
-                                    "start this node with --listen 0.0.0.0:PORT"));
+            const char *any = udp->family == AF_INET ? "[::]" : "0.0.0.0";
+            report_family(udp, id, dgraft_sentence("set this node's %s to %s:PORT", dgraft_words()->listen, any));
         } else {
             place(udp, id, &address);
         }

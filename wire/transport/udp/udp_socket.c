@@ -3,7 +3,6 @@
 #include "wire/advice/words.h"
 #include "wire/posix/c_locale.h"
 
-#include <dgraft/advice.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/udp.h>
@@ -121,11 +120,10 @@ static void miss_address(struct dgraft_udp *udp)
                               "leads to an address of this host",
                               text, udp->listen_name);
         } else {
-            dgraft_udp_report(
-                udp,
-                "this host has lost the address %s, so nobody reaches this node: give the host that "
-                "address again, or restart this node with %s",
-                text, dgraft_advice(dgraft_join_words("another ", dgraft_words()->listen, ""), "--listen HOST:PORT"));
+            dgraft_udp_report(udp,
+                              "this host has lost the address %s, so nobody reaches this node: give the host that "
+                              "address again, or restart this node with another %s",
+                              text, dgraft_words()->listen);
         }
     }
     if (udp->listen_name != NULL && udp->self != 0) {

@@ -2,7 +2,6 @@
 #include "node/admin/admin_status.h"
 
 #include <criterion/criterion.h>
-#include <dgraft/advice.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
@@ -124,8 +123,8 @@ Test(admin_status, says_what_its_disk_lacks_and_since_when)
 /* A node with a damaged disk, and one whose committed entries a leader replaced, need different remedies. */
 Test(admin_status, says_what_to_do_when_it_takes_no_part)
 {
-    static const char *const remedies[] = {"start the node again", "format DIR --node 3 --replace SERVERS", "why."};
-    dgraft_advise_commands();
+    static const char *const remedies[] = {"start the node again", "dgraft_node_format_replacement for node 3;",
+                                           "why."};
     driver.identity.node = 3;
     driver.poisoned = true;
     (void)strcpy(driver.poisoned_why.text, "why");
