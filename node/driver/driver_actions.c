@@ -13,7 +13,7 @@ static void answer_core(struct dgraft_driver *driver, const struct dgraft_event 
     driver->events.answers_count++;
 }
 
-static void look_up(struct dgraft_driver *driver, dgraft_index index)
+static void look_up_term(struct dgraft_driver *driver, dgraft_index index)
 {
     struct dgraft_event event = {.kind = DGRAFT_EVENT_TERM};
     event.u.term.position = (struct dgraft_position){index, dgraft_log_term_at(&driver->log, index)};
@@ -69,7 +69,7 @@ static void take_send(struct dgraft_driver *driver, const struct dgraft_action_s
 }
 
 /* Notes that the core takes no further part. The driver stops, too, after the step. */
-static void halt(struct dgraft_driver *driver, const struct dgraft_action_notice *notice)
+static void report_contradiction(struct dgraft_driver *driver, const struct dgraft_action_notice *notice)
 {
     struct dgraft_why why = {.text = ""};
     (void)snprintf(
@@ -114,7 +114,7 @@ static void take_notice(struct dgraft_driver *driver, const struct dgraft_action
         dgraft_peers_report_foreign(&driver->peers, notice->peer, notice->after);
         break;
     case DGRAFT_NOTICE_CONTRADICTED:
-        halt(driver, notice);
+        report_contradiction(driver, notice);
         break;
     case DGRAFT_NOTICE_WENT_BACK:
         dgraft_base_log(
@@ -136,8 +136,8 @@ static void take_notice(struct dgraft_driver *driver, const struct dgraft_action
     dgraft_base_call_notice(&driver->base, notice);
 }
 
-static void carry_out(struct dgraft_driver *driver, const struct dgraft_action *action,
-                      const struct driver_frame *frame)
+static void carry_out_action(struct dgraft_driver *driver, const struct dgraft_action *action,
+                             const struct driver_frame *frame)
 {
     switch (action->kind) {
     case DGRAFT_ACTION_WRITE:
@@ -182,7 +182,7 @@ static void carry_out(struct dgraft_driver *driver, const struct dgraft_action *
         dgraft_health_want_reopen(&driver->base);
         break;
     case DGRAFT_ACTION_LOOKUP:
-        look_up(driver, action->u.lookup.index);
+        look_up_term(driver, action->u.lookup.index);
         break;
     case DGRAFT_ACTION_NOTICE:
         take_notice(driver, &action->u.notice);
@@ -197,7 +197,7 @@ void dgraft_driver_carry_out(struct dgraft_driver *driver, const struct driver_f
         dgraft_base_note_change(&driver->base);
     }
     for (uint32_t i = 0; i < driver->actions->count; i++) {
-        carry_out(driver, &driver->actions->items[i], frame);
+        carry_out_action(driver, &driver->actions->items[i], frame);
         if (!is_routine) { /* again, because the action may have published the status for an answer */
             dgraft_base_note_change(&driver->base);
         }

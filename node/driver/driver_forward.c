@@ -54,10 +54,10 @@ static void append_items(struct dgraft_driver *driver, dgraft_node_id from, cons
 
 void dgraft_driver_forward(struct dgraft_driver *driver, size_t *budget)
 {
-    const struct driver_upper_layer *caller = &driver->base.calls.upper_layer;
+    const struct driver_upper_layer *upper = &driver->base.calls.upper_layer;
     struct dgraft_forward own;
-    if (caller->collect != NULL) {
-        driver->upper_layer_delivers = caller->collect(caller->context, driver);
+    if (upper->collect != NULL) {
+        driver->upper_layer_delivers = upper->collect(upper->context, driver);
     }
 
     const bool has_commands = dgraft_forwarder_has_commands(&driver->forwarder);
@@ -136,21 +136,21 @@ void dgraft_driver_take_forward(struct dgraft_driver *driver, const struct dgraf
 
 void dgraft_driver_serve_upper_layer(struct dgraft_driver *driver)
 {
-    const struct driver_upper_layer caller = driver->base.calls.upper_layer;
-    if (caller.collect == NULL) {
+    const struct driver_upper_layer upper = driver->base.calls.upper_layer;
+    if (upper.collect == NULL) {
         return;
     }
 
     dgraft_reads_answer(&driver->requests, driver->applier.applied);
     driver->upper_layer_delivers = false;
-    if (!caller.collect(caller.context, driver)) {
+    if (!upper.collect(upper.context, driver)) {
         return;
     }
 
     dgraft_sender_flush_appends(&driver->sender);
     dgraft_base_before_answer(&driver->base);
     const bool unlocked = dgraft_base_begin_apply(&driver->base);
-    caller.deliver(caller.context);
+    upper.deliver(upper.context);
     if (unlocked) {
         dgraft_base_end_apply(&driver->base);
         dgraft_applier_resume(&driver->applier);

@@ -21,7 +21,7 @@
 #define FORGET_NS (3600 * NS_PER_S)
 
 /* Returns a time that is longer than a round trip, and much shorter than a transfer may take. */
-static dgraft_time_ns moment_ns(const struct dgraft_driver *driver)
+static dgraft_time_ns grace_ns(const struct dgraft_driver *driver)
 {
     return driver->base.options.core.election_timeout_ns / 4;
 }
@@ -67,11 +67,11 @@ static void note_leadership(struct dgraft_driver *driver, const struct dgraft_co
 
 /* Under load every follower is some entries behind. It keeps up if it has what was committed a moment ago, or three
  * of its program's own commits ago. */
-static void mark_commit(struct dgraft_driver *driver, const struct dgraft_core_status *core)
+static void advance_due_index(struct dgraft_driver *driver, const struct dgraft_core_status *core)
 {
     struct driver_leaders *leaders = &driver->leaders;
     const dgraft_time_ns commits_ns = driver->base.leads ? 0 : 3 * driver->applier.cost.fixed_ns;
-    if (driver->base.now_ns - leaders->marked_at_ns >= moment_ns(driver) + commits_ns) {
+    if (driver->base.now_ns - leaders->marked_at_ns >= grace_ns(driver) + commits_ns) {
         leaders->due = leaders->next_due;
         leaders->next_due = driver->base.leads ? core->commit : driver->health_tracker.progress.leader_commit;
         leaders->marked_at_ns = driver->base.now_ns;
@@ -163,25 +163,25 @@ void dgraft_driver_prefer_leaders(struct dgraft_driver *driver)
     }
 
     struct dgraft_core_status core;
-    dgraft_node_set wished = 0;
+    dgraft_node_set partners = 0;
     dgraft_core_status(driver->core, &core);
     if (core.leader != 0 && core.term != driver->leaders.term) {
         note_leadership(driver, &core);
     }
 
     forget_attempts(driver, core.leader);
-    mark_commit(driver, &core);
+    advance_due_index(driver, &core);
     if (core.role != DGRAFT_ROLE_LEADER) {
-        wished = offers_to_lead(driver, &core) ? dgraft_node_set_of(core.leader) : 0;
+        partners = offers_to_lead(driver, &core) ? dgraft_node_set_of(core.leader) : 0;
     } else if (driver->leaving.stage == LEAVING_OFFERS) {
-        wished = find_candidates(driver, &core);
+        partners = find_candidates(driver, &core);
     } else if (driver->leaving.stage == LEAVING_NOT) {
         accept_offer(driver, &core);
     }
-    dgraft_peers_intend_handover(&driver->peers, wished);
+    dgraft_peers_intend_handover(&driver->peers, partners);
 }
 
-static bool is_young(const struct dgraft_driver *driver, dgraft_node_id id)
+static bool has_just_started(const struct dgraft_driver *driver, dgraft_node_id id)
 {
     const dgraft_time_ns started_ns = dgraft_peers_started_at(&driver->peers, id);
     return started_ns != 0 && driver->base.now_ns - started_ns < driver->base.options.core.election_timeout_ns;
@@ -196,7 +196,7 @@ bool dgraft_driver_awaits_offers(struct dgraft_driver *driver)
     dgraft_core_status(driver->core, &core);
     const dgraft_node_set candidates = find_candidates(driver, &core);
     for (uint32_t rank = 0; rank < list->count; rank++) {
-        if (!dgraft_node_set_has(candidates, list->ids[rank]) || is_young(driver, list->ids[rank])) {
+        if (!dgraft_node_set_has(candidates, list->ids[rank]) || has_just_started(driver, list->ids[rank])) {
             continue;
         }
         if (dgraft_peers_intends_handover(&driver->peers, list->ids[rank], asked_at_ns)) {
@@ -204,7 +204,7 @@ bool dgraft_driver_awaits_offers(struct dgraft_driver *driver)
             hand_over(driver, rank);
             return false;
         }
-        if (driver->base.now_ns < asked_at_ns + moment_ns(driver)) {
+        if (driver->base.now_ns < asked_at_ns + grace_ns(driver)) {
             return true; /* the next heartbeat wakes this node */
         }
     }

@@ -45,7 +45,7 @@ static bool is_repeated_by_clients(const struct dgraft_client_request *request)
     }
 }
 
-static bool leads_heard_majority(const struct dgraft_driver *driver)
+static bool leads_and_hears_majority(const struct dgraft_driver *driver)
 {
     const dgraft_time_ns lately_ns = HEARD_HEARTBEATS * driver->base.options.core.heartbeat_interval_ns;
     struct dgraft_core_status core;
@@ -79,7 +79,7 @@ void dgraft_driver_overload_begin(struct dgraft_driver *driver)
     if (!overload->is_overloaded) {
         overload->drops = overload->drops && awaits_election(driver);
     } else if (!overload->drops && driver->base.now_ns > overload->since_ns + OVERLOADED_NS) {
-        overload->drops = !leads_heard_majority(driver);
+        overload->drops = !leads_and_hears_majority(driver);
     }
 }
 

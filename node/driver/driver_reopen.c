@@ -10,8 +10,8 @@
 /* How often the storage may report damage when it is read, and have none when it is opened, before it counts as
  * unreliable; and how often it may be opened again for any reason. A wrong bit now and then does not mean that the disk
  * is bad, so counting begins again after a quiet minute. */
-#define REOPENED_FOR_NOTHING_MAX 3u
-#define REOPENED_MAX             32u
+#define FALSE_ALARMS_MAX 3u
+#define REOPENED_MAX     32u
 
 /* After a quiet minute, damage is counted from zero again: a wrong bit now and then does not mean that the disk is
  * bad. */
@@ -21,14 +21,14 @@
 static void reset_count_if_quiet(struct dgraft_driver *driver)
 {
     if (driver->reopening.quiet_since_ns != 0 && driver->base.now_ns - driver->reopening.quiet_since_ns >= QUIET_NS) {
-        driver->reopening.for_nothing = 0;
+        driver->reopening.false_alarms = 0;
         driver->reopening.in_a_row = 0;
     }
 }
 
 /* Returns whether a snapshot should be made first. The only member of a cluster cannot fetch damaged entries. But if
  * they were applied, its state machine includes them, and a snapshot makes the log before it unnecessary. */
-static bool save_first(struct dgraft_driver *driver, const struct dgraft_why *why)
+static bool saves_before_reopening(struct dgraft_driver *driver, const struct dgraft_why *why)
 {
     const dgraft_node_set members = dgraft_membership_all(dgraft_core_membership(driver->core));
     if (members != dgraft_node_set_of(driver->base.identity.node) ||
@@ -44,12 +44,12 @@ static bool save_first(struct dgraft_driver *driver, const struct dgraft_why *wh
 
 void dgraft_driver_damaged(struct dgraft_driver *driver, const struct dgraft_why *why)
 {
-    if (!dgraft_health_take_damage(&driver->base) || save_first(driver, why)) {
+    if (!dgraft_health_take_damage(&driver->base) || saves_before_reopening(driver, why)) {
         return;
     }
     struct dgraft_event event = dgraft_health_damage_event(&driver->base, why);
     reset_count_if_quiet(driver);
-    driver->reopening.for_nothing++;
+    driver->reopening.false_alarms++;
     dgraft_driver_step(driver, &event);
 }
 
@@ -108,9 +108,9 @@ static enum dgraft_status open_again(struct dgraft_driver *driver, struct dgraft
     return status;
 }
 
-static const char *distrusted(const struct dgraft_driver *driver)
+static const char *reason_to_distrust(const struct dgraft_driver *driver)
 {
-    if (driver->reopening.for_nothing > REOPENED_FOR_NOTHING_MAX) {
+    if (driver->reopening.false_alarms > FALSE_ALARMS_MAX) {
         return "the storage reports damage when it is read, and none when it is opened, again and again: its disk, or "
                "this machine's memory, fails";
     }
@@ -120,14 +120,14 @@ static const char *distrusted(const struct dgraft_driver *driver)
 }
 
 /* Opens the storage again, and reports the result. */
-static void look_through(struct dgraft_driver *driver)
+static void reopen_and_report(struct dgraft_driver *driver)
 {
     struct dgraft_why why = {.text = ""};
     struct dgraft_found found;
     reset_count_if_quiet(driver);
     driver->reopening.count++;
     driver->reopening.in_a_row++;
-    const char *distrust = distrusted(driver);
+    const char *distrust = reason_to_distrust(driver);
     if (distrust != NULL) {
         (void)snprintf(why.text, sizeof why.text, "%s", distrust);
     }
@@ -139,7 +139,7 @@ static void look_through(struct dgraft_driver *driver)
     driver->reopening.quiet_since_ns = 0; /* this may have taken long, so use the next turn's time */
     dgraft_storage_found(driver->log.storage, &found);
     if (found.damage_found[0] != '\0') {
-        driver->reopening.for_nothing = 0;
+        driver->reopening.false_alarms = 0;
     }
 
     dgraft_base_log(&driver->base, DGRAFT_LOG_WARNING, "the directory was opened again: %s",
@@ -163,7 +163,7 @@ void dgraft_driver_reopen(struct dgraft_driver *driver)
     if (driver->base.health.reopen_wanted && !driver->base.health.halted && !driver->base.closing &&
         driver->log.pending.seq == 0 && driver->log.repair.count == 0 && dgraft_driver_files_idle(driver)) {
         dgraft_health_begin_reopen(&driver->base);
-        look_through(driver);
+        reopen_and_report(driver);
     }
 }
 

@@ -123,7 +123,7 @@ void dgraft_chores_note_done(struct dgraft_driver *driver)
 }
 
 /* Returns whether a module or another thread needs the chores now. */
-static bool are_requested(const struct dgraft_driver *driver)
+static bool chores_are_requested(const struct dgraft_driver *driver)
 {
     return driver->base.turn_requested || dgraft_inbox_has_operation(&driver->requests) ||
            atomic_load(&driver->leaving.asked) || dgraft_log_nears_end(&driver->log);
@@ -148,7 +148,7 @@ bool dgraft_chores_are_due(const struct dgraft_driver *driver)
 {
     const struct driver_chores *chores = &driver->chores;
     const dgraft_time_ns now_ns = driver->base.now_ns;
-    if (!dgraft_driver_is_routine(driver) || now_ns >= chores->deadline_ns || are_requested(driver)) {
+    if (!dgraft_driver_is_routine(driver) || now_ns >= chores->deadline_ns || chores_are_requested(driver)) {
         return true;
     }
 
