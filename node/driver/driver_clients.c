@@ -5,6 +5,8 @@
 
 #include <stdlib.h>
 
+/* `source` has used the monitors' key or the callers' key. The first allows status and metrics. The second allows
+ * commands, queries and events, and of the status only its brief form. */
 static bool key_allows(const struct dgraft_address *source, const struct dgraft_client_request *request)
 {
     const enum request_key needed = request_traits_of(request->kind).key;
@@ -14,12 +16,13 @@ static bool key_allows(const struct dgraft_address *source, const struct dgraft_
     return needed == REQUEST_KEY_CALLER || request_is_brief_status(request);
 }
 
-/* Names the weakest key that allows the request. */
+/* Returns the text of a refusal, which names the weakest key that allows the request. */
 static const char *key_refusal_text(const struct dgraft_address *source, const struct dgraft_client_request *request)
 {
     const enum request_key needed = request_traits_of(request->kind).key;
     if (source->monitor) {
-        const bool is_call = needed == REQUEST_KEY_CALLER && request->kind != FEED_EVENTS; /* raftd has events, too */
+        /* The callers' key allows events, but raftd has events, too, and its clients use the clients' key. */
+        const bool is_call = needed == REQUEST_KEY_CALLER && request->kind != FEED_EVENTS;
         return is_call ? "a monitors' key allows only status and metrics: use the callers' key"
                        : "a monitors' key allows only status and metrics: use the clients' key";
     }
@@ -45,18 +48,21 @@ bool dgraft_driver_admit_restricted(struct dgraft_driver *driver, const struct d
     return false;
 }
 
-/* A node whose `apply` or `save` takes long must not look dead, so some requests do not wait for them. */
+/* While the state machine runs on another thread, a request waits until it has returned. But a node whose `apply` or
+ * `save` takes long must not look dead, so some requests are answered at once. */
 void dgraft_driver_take_request(struct dgraft_driver *driver, const struct dgraft_request *request)
 {
     const struct driver_threads *threads = &driver->base.calls.threads;
-    char *text = driver->base.calls.machine_runs && threads->answer_meanwhile != NULL
-                     ? threads->answer_meanwhile(threads->context, &request->request)
-                     : NULL;
-    if (text != NULL) {
-        dgraft_sender_answer_now(&driver->sender, request, DGRAFT_CLIENT_OK, text);
-        free(text);
-        return;
+    if (driver->base.calls.machine_runs && threads->answer_meanwhile != NULL) {
+        char *text = threads->answer_meanwhile(threads->context, &request->request);
+        if (text != NULL) { /* this request does not need the state machine */
+            dgraft_sender_answer_now(&driver->sender, request, DGRAFT_CLIENT_OK, text);
+            free(text);
+            return;
+        }
     }
+
+    /* The reader of a backup would take a long silence for a stall. Its request still gets its real answer later. */
     if (request->request.kind == DGRAFT_ADMIN_BACKUP && dgraft_applier_save_advances(&driver->applier)) {
         dgraft_sender_answer_now(&driver->sender, request, DGRAFT_CLIENT_BUSY, "");
     }

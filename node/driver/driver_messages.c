@@ -7,7 +7,7 @@ static bool overwrites_entries(const struct dgraft_driver *driver, const struct 
 {
     for (uint32_t i = 0; i < append->count; i++) {
         const dgraft_term here = dgraft_core_term_at(driver->core, append->entries[i].index);
-        if (here != 0 && here != append->entries[i].term) {
+        if (here != 0 && here != append->entries[i].term) { /* 0: the core knows no entry at that index */
             return true;
         }
     }
@@ -19,7 +19,7 @@ static bool overwrites_entries(const struct dgraft_driver *driver, const struct 
  * memory and slots. Otherwise a deposed leader would keep its own uncommitted proposals for ever. */
 static bool reserve_slots(struct dgraft_driver *driver, const struct dgraft_append *append)
 {
-    const size_t slots = (size_t)append->count + 1;
+    const size_t slots = (size_t)append->count + 1; /* one is for an entry that the core may make itself */
     return dgraft_log_reserve_slots(&driver->log, slots) ||
            (overwrites_entries(driver, append) && dgraft_log_cache_reserve_beyond(&driver->log.cache, slots));
 }
@@ -35,7 +35,7 @@ static void strip_entries(struct dgraft_append *append)
     append->membership_count = 0;
 }
 
-/* Steps the chunks of a snapshot again that had overtaken the one just stepped. */
+/* Some chunks of a snapshot may have overtaken the one just stepped. The core would accept them now. */
 static void step_early_chunks(struct dgraft_driver *driver)
 {
     struct early_chunk early;
@@ -48,93 +48,144 @@ static void step_early_chunks(struct dgraft_driver *driver)
 
 enum dgraft_refusal dgraft_driver_prepare_message(struct dgraft_driver *driver, struct dgraft_frame *frame)
 {
+    /* A message may make the core append a no-op or a membership, and carrying that out must not fail. */
     if (!dgraft_log_reserve_entry(&driver->log)) {
         return DGRAFT_REFUSAL_MEMORY;
     }
-    return frame->header.type == DGRAFT_MESSAGE_APPEND
-               ? dgraft_peers_read_memberships(frame, driver->scratch.named, &frame->message)
-               : DGRAFT_ACCEPT;
+    if (frame->header.type != DGRAFT_MESSAGE_APPEND) {
+        return DGRAFT_ACCEPT;
+    }
+
+    /* A membership counts as soon as it is in the log [§4.1], and the core reads no payloads. */
+    return dgraft_peers_read_memberships(frame, driver->scratch.named, &frame->message);
+}
+
+/* Returns whether this node stores nothing from this sender for now. A follower whose state machine cannot store a
+ * batch asks its leader for such a pause. The call may send that request. */
+static bool pauses_storing(struct dgraft_driver *driver, dgraft_node_id from)
+{
+    return from == driver->forwarder.leader && dgraft_applier_pauses_storing(&driver->applier, from);
+}
+
+/* Shortens `append`, a copy of the frame's, to the entries that this node takes now. */
+static void limit_append(struct dgraft_driver *driver, const struct dgraft_frame *frame, struct dgraft_append *append)
+{
+    if (pauses_storing(driver, frame->header.from)) {
+        strip_entries(append);
+        return;
+    }
+    if (append->count == 0) {
+        return; /* a heartbeat needs no space */
+    }
+    if (!reserve_slots(driver, append)) {
+        const struct dgraft_transport *transport = driver->base.options.transport;
+        struct dgraft_address leader = {.size = 0};
+        (void)transport->ops->peer_address(transport, frame->header.from, &leader); /* only for the status */
+        dgraft_driver_refuse_frame(driver, DGRAFT_REFUSAL_MEMORY, &leader);
+        strip_entries(append);
+        return;
+    }
+
+    /* The log must leave disk space for the next snapshot, and must not run far ahead of a slow state machine. */
+    append->count = dgraft_log_entries_to_take(&driver->log, append, frame->message.term);
+    append->count = dgraft_applier_entries_to_take(&driver->applier, append);
+    dgraft_log_note_append(&driver->log, frame);
 }
 
 void dgraft_driver_step_message(struct dgraft_driver *driver, const struct dgraft_frame *frame,
                                 struct dgraft_buffer *buffer)
 {
-    struct dgraft_event event = {.kind = DGRAFT_EVENT_RECEIVE, .u.receive = frame->message};
-    const bool append = frame->message.type == DGRAFT_MESSAGE_APPEND;
-    const bool entries = append && frame->message.u.append.count > 0;
-    const bool is_chunk =
-        frame->message.type == DGRAFT_MESSAGE_SNAPSHOT_CHUNK && frame->message.u.snapshot_chunk.given == 0;
-    const bool pauses = (append || is_chunk) && frame->header.from == driver->forwarder.leader &&
-                        dgraft_applier_pauses_storing(&driver->applier, frame->header.from);
-    if (pauses && is_chunk) {
+    const struct dgraft_message *message = &frame->message;
+    struct dgraft_event event = {.kind = DGRAFT_EVENT_RECEIVE, .u.receive = *message};
+    const bool is_append = message->type == DGRAFT_MESSAGE_APPEND;
+
+    /* A chunk with `given` is not a leader's: it repairs this node's damaged log, and no pause applies to it. */
+    const bool is_leaders_chunk =
+        message->type == DGRAFT_MESSAGE_SNAPSHOT_CHUNK && message->u.snapshot_chunk.given == 0;
+    if (is_leaders_chunk && pauses_storing(driver, frame->header.from)) {
         return;
     }
-    if (pauses) {
-        strip_entries(&event.u.receive.u.append);
-    } else if (entries && !reserve_slots(driver, &frame->message.u.append)) {
-        const struct dgraft_transport *transport = driver->base.options.transport;
-        struct dgraft_address leader = {.size = 0};
-        (void)transport->ops->peer_address(transport, frame->header.from, &leader);
-        dgraft_driver_refuse_frame(driver, DGRAFT_REFUSAL_MEMORY, &leader);
-        strip_entries(&event.u.receive.u.append);
-    } else if (entries) {
-        event.u.receive.u.append.count =
-            dgraft_log_entries_to_take(&driver->log, &event.u.receive.u.append, frame->message.term);
-        event.u.receive.u.append.count = dgraft_applier_entries_to_take(&driver->applier, &event.u.receive.u.append);
-        dgraft_log_note_append(&driver->log, frame);
-    }
-    if (entries && event.u.receive.u.append.count < frame->message.u.append.count) {
-        driver->counts.appends_cut++;
+    if (is_append) {
+        limit_append(driver, frame, &event.u.receive.u.append);
+        if (event.u.receive.u.append.count < message->u.append.count) {
+            driver->counts.appends_cut++;
+        }
     }
 
     const struct driver_frame taken = {
         .records = {.bytes = frame->records, .entries = driver->scratch.entries, .buffer = buffer},
-        .named = append ? driver->scratch.named : NULL};
+        .named = is_append ? driver->scratch.named : NULL};
     dgraft_driver_step_frame(driver, &event, &taken);
-    if (frame->message.type == DGRAFT_MESSAGE_SNAPSHOT_CHUNK) {
+
+    /* The core takes chunks only in order. This one may have closed a gap, or may itself have come early. */
+    if (message->type == DGRAFT_MESSAGE_SNAPSHOT_CHUNK) {
         step_early_chunks(driver);
-        dgraft_snapshotter_keep_early(&driver->snapshotter, &frame->message, &taken.records);
+        dgraft_snapshotter_keep_early(&driver->snapshotter, message, &taken.records);
     }
-    if (frame->message.type == DGRAFT_MESSAGE_SNAPSHOT_ACK) {
-        dgraft_snapshotter_take_ack(&driver->snapshotter, &frame->message);
+    if (message->type == DGRAFT_MESSAGE_SNAPSHOT_ACK) {
+        dgraft_snapshotter_take_ack(&driver->snapshotter, message);
     }
-    dgraft_health_tracker_note_message(&driver->health_tracker, &frame->message);
+    dgraft_health_tracker_note_message(&driver->health_tracker, message);
+}
+
+/* Returns whether a message's sender may take part in this cluster. Otherwise the message is dropped. */
+static bool admit_sender(struct dgraft_driver *driver, const struct dgraft_message *message,
+                         const struct dgraft_address *source)
+{
+    switch (dgraft_peers_admit(&driver->peers, message, source)) {
+    case ADMISSION_GRANTED:
+        return true;
+    case ADMISSION_WAITS: /* the sender has not said yet which cluster it belongs to: as if the message were lost */
+        break;
+    case ADMISSION_REFUSED: /* it belongs to another cluster */
+        dgraft_driver_refuse_frame(driver, DGRAFT_REFUSAL_CLUSTER, source);
+        break;
+    case ADMISSION_IGNORED: /* its version is too old, or it may run on a copy of a member's disk */
+        driver->counts.frames_received++;
+        break;
+    }
+    return false;
+}
+
+/* A node whose disk or program has been slow would be no better as the leader, and one that closes would soon need a
+ * successor itself. */
+static bool declines_takeover(const struct dgraft_driver *driver)
+{
+    return dgraft_health_tracker_refuses_to_lead(&driver->health_tracker) || atomic_load(&driver->leaving.asked);
 }
 
 void dgraft_driver_take_message(struct dgraft_driver *driver, struct dgraft_frame *frame,
                                 const struct dgraft_datagram *datagram)
 {
     const enum dgraft_refusal refusal = dgraft_driver_prepare_message(driver, frame);
-    const bool append = frame->message.type == DGRAFT_MESSAGE_APPEND;
+    const bool is_append = frame->message.type == DGRAFT_MESSAGE_APPEND;
     if (refusal != DGRAFT_ACCEPT) {
         dgraft_driver_refuse_frame(driver, refusal, &datagram->source);
         return;
     }
-
-    const enum admission admission = dgraft_peers_admit(&driver->peers, &frame->message, &datagram->source);
-    if (admission == ADMISSION_REFUSED) {
-        dgraft_driver_refuse_frame(driver, DGRAFT_REFUSAL_CLUSTER, &datagram->source);
-    }
-    if (admission != ADMISSION_GRANTED) {
-        driver->counts.frames_received += admission == ADMISSION_IGNORED;
+    if (!admit_sender(driver, &frame->message, &datagram->source)) {
         return;
     }
+
+    /* This node must not win while another has committed more, or before a new cluster's members have all answered. */
     if (dgraft_peers_ignores_vote(&driver->peers, &frame->message)) {
         driver->counts.frames_received++;
         return;
     }
 
+    /* An entry may raise the command version beyond this program's. The node then halts without acknowledging it: as a
+     * new member it would otherwise catch up, and become a voter. */
     struct dgraft_why why;
-    if (append && !dgraft_machine_understands(&driver->base.options.machine, driver->scratch.named->upgrade, &why)) {
-        /* It must not acknowledge the entry: as a new member it would catch up, and become a voter. */
+    if (is_append && !dgraft_machine_understands(&driver->base.options.machine, driver->scratch.named->upgrade, &why)) {
         dgraft_health_notice_fatal(&driver->base, &why);
         return;
     }
-    if (frame->message.type == DGRAFT_MESSAGE_TIMEOUT_NOW &&
-        (dgraft_health_tracker_refuses_to_lead(&driver->health_tracker) || atomic_load(&driver->leaving.asked))) {
+    if (frame->message.type == DGRAFT_MESSAGE_TIMEOUT_NOW && declines_takeover(driver)) {
         driver->counts.frames_received++;
         return;
     }
+
+    /* The core may append entries that were fetched for a repair, so they need slots as those of an append do. */
     if (frame->message.type == DGRAFT_MESSAGE_FETCH_ANSWER &&
         !dgraft_log_cache_reserve_beyond(&driver->log.cache, (size_t)frame->message.u.fetch_answer.count + 1)) {
         dgraft_driver_refuse_frame(driver, DGRAFT_REFUSAL_MEMORY, &datagram->source);
@@ -143,7 +194,7 @@ void dgraft_driver_take_message(struct dgraft_driver *driver, struct dgraft_fram
 
     dgraft_sender_note_message(&driver->sender, &frame->message, datagram->token);
     driver->counts.frames_received++;
-    if (append) {
+    if (is_append) { /* one that has overtaken another waits for it, or the core would refuse it */
         dgraft_driver_take_in_order(driver, frame, datagram);
     } else {
         dgraft_driver_step_message(driver, frame, datagram->buffer);
