@@ -20,28 +20,33 @@ static void look_up_term(struct dgraft_driver *driver, dgraft_index index)
     answer_core(driver, &event);
 }
 
+/* The core knows no payloads, so a WRITE only says which entries to keep, and how many follow. Their bytes are with
+ * whoever made the event that is being stepped. */
 static void take_write(struct dgraft_driver *driver, const struct dgraft_action_write *write,
                        const struct driver_frame *frame)
 {
     const struct frame_memberships *named = frame != NULL ? frame->named : NULL;
     if (!dgraft_log_take_write(&driver->log, write)) {
-        return;
+        return; /* it changes no entries, only the term or the vote */
     }
 
     dgraft_applier_note_truncation(&driver->applier, write->keep);
     dgraft_proposals_overwrite_after(&driver->requests, write->keep);
-    if (write->entry_term != 0) {
+
+    const bool originate_here = write->entry_term != 0; /* received entries carry their own terms */
+    if (originate_here) {
         const struct append_mark appended = {write->keep + 1, write->keep + write->count, driver->base.now_ns};
         dgraft_metrics_note_append(&driver->base.metrics, &appended);
     }
+
     if (write->made == DGRAFT_ENTRY_NOOP) {
         dgraft_log_append_noop(&driver->log, write);
     } else if (write->made == DGRAFT_ENTRY_MEMBERSHIP) {
         dgraft_changes_encode(&driver->requests, write, driver->scratch.named);
-        named = driver->scratch.named;
-    } else if (write->entry_term != 0 && dgraft_forwarder_is_proposing(&driver->forwarder)) {
+        named = driver->scratch.named; /* the core has made it, so it is not among the frame's */
+    } else if (originate_here && dgraft_forwarder_is_proposing(&driver->forwarder)) { /* forwarded commands */
         dgraft_forwarder_encode(&driver->forwarder, write);
-    } else if (write->entry_term != 0) {
+    } else if (originate_here) { /* this node's proposals */
         dgraft_proposals_encode(&driver->requests, write);
     } else {
         assert(frame != NULL);
@@ -51,6 +56,8 @@ static void take_write(struct dgraft_driver *driver, const struct dgraft_action_
     dgraft_peers_follow_members(&driver->peers, write, named);
 }
 
+/* Three kinds of message need bytes that the core does not have: entries, a part of the snapshot, or entries for a
+ * repair. An append may not fit all that the core asked for, so the core is told how far it got. */
 static void take_send(struct dgraft_driver *driver, const struct dgraft_action_send *send)
 {
     struct sender *sender = &driver->sender;
@@ -68,7 +75,8 @@ static void take_send(struct dgraft_driver *driver, const struct dgraft_action_s
     }
 }
 
-/* Notes that the core takes no further part. The driver stops, too, after the step. */
+/* The core has halted, because a leader contradicts a committed entry. The driver halts with its next chores: that
+ * steps the core, which cannot be done within a step. */
 static void report_contradiction(struct dgraft_driver *driver, const struct dgraft_action_notice *notice)
 {
     struct dgraft_why why = {.text = ""};
@@ -84,7 +92,7 @@ static void report_contradiction(struct dgraft_driver *driver, const struct dgra
 
 static void take_notice(struct dgraft_driver *driver, const struct dgraft_action_notice *from_core)
 {
-    struct dgraft_action_notice completed = *from_core;
+    struct dgraft_action_notice completed = *from_core; /* a copy, because the bytes of a PEER_LAG are added here */
     struct dgraft_action_notice *notice = &completed;
     dgraft_base_take_notice(&driver->base, notice);
     dgraft_forwarder_take_notice(&driver->forwarder, notice);
@@ -107,7 +115,7 @@ static void take_notice(struct dgraft_driver *driver, const struct dgraft_action
             dgraft_base_log(&driver->base, DGRAFT_LOG_INFO, "node %llu leads", (unsigned long long)notice->after);
         }
         break;
-    case DGRAFT_NOTICE_COMMIT:
+    case DGRAFT_NOTICE_COMMIT:     /* too frequent for a line */
     case DGRAFT_NOTICE_MEMBERSHIP: /* reported by the WRITE or INSTALL before it */
         break;
     case DGRAFT_NOTICE_FOREIGN_STORE:
@@ -136,6 +144,21 @@ static void take_notice(struct dgraft_driver *driver, const struct dgraft_action
     dgraft_base_call_notice(&driver->base, notice);
 }
 
+static void take_outcome(struct dgraft_driver *driver, const struct dgraft_action_outcome *outcome)
+{
+    if (outcome->outcome == DGRAFT_OUTCOME_NOT_LEADER) {
+        dgraft_peers_leader_overdue(&driver->peers); /* the caller may have come because the leader is gone */
+    }
+
+    /* No request here waits for forwarded commands. The forwarder sees for itself that they were not appended. */
+    const bool is_for_forwarder =
+        dgraft_forwarder_is_proposing(&driver->forwarder) && outcome->id == driver->forwarder.intake.id;
+    if (!is_for_forwarder) {
+        dgraft_requests_take_outcome(&driver->requests, outcome);
+    }
+}
+
+/* `frame` is NULL unless the event came from a peer. Only such events cause the actions that store a frame's bytes. */
 static void carry_out_action(struct dgraft_driver *driver, const struct dgraft_action *action,
                              const struct driver_frame *frame)
 {
@@ -153,19 +176,14 @@ static void carry_out_action(struct dgraft_driver *driver, const struct dgraft_a
         /* The WRITE in the same step has encoded them. */
         break;
     case DGRAFT_ACTION_OUTCOME:
-        if (action->u.outcome.outcome == DGRAFT_OUTCOME_NOT_LEADER) {
-            dgraft_peers_leader_overdue(&driver->peers); /* the caller may have come because the leader is gone */
-        }
-        if (!dgraft_forwarder_is_proposing(&driver->forwarder) || action->u.outcome.id != driver->forwarder.intake.id) {
-            dgraft_requests_take_outcome(&driver->requests, &action->u.outcome);
-        }
+        take_outcome(driver, &action->u.outcome);
         break;
     case DGRAFT_ACTION_READ_READY:
         dgraft_reads_take_index(&driver->requests, &action->u.read_ready);
         break;
     case DGRAFT_ACTION_SNAPSHOT_STORE:
         assert(frame != NULL);
-        dgraft_reads_note_progress(&driver->requests);
+        dgraft_reads_note_progress(&driver->requests); /* reads that wait for this snapshot should not give up */
         dgraft_snapshotter_take_chunk(&driver->snapshotter, &action->u.snapshot_store, &frame->records);
         break;
     case DGRAFT_ACTION_INSTALL:
@@ -190,6 +208,8 @@ static void carry_out_action(struct dgraft_driver *driver, const struct dgraft_a
     }
 }
 
+/* Anything but commands, reads and heartbeats counts as a change, which makes the chores due, and puts a new status
+ * before the next answer. */
 void dgraft_driver_carry_out(struct dgraft_driver *driver, const struct driver_frame *frame)
 {
     const bool is_routine = dgraft_actions_are_routine(driver->actions);

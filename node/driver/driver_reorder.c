@@ -7,11 +7,12 @@
 /* Datagrams on a short path overtake each other by this much, because different processors handle them. */
 #define GAP_WAIT_MIN_NS (200 * NS_PER_US)
 
-/* For so long after a gap has closed by itself, the path is known to reorder. */
+/* For so long after a gap has closed by itself, the path is known to reorder. A longer time would avoid more needless
+ * repeats, but report real losses late for longer. */
 #define REORDERS_NS NS_PER_S
 
 /* Returns how long a gap may stay open before it counts as a loss: a quarter of a round trip, or three on a path that
- * is known to reorder (RFC 8985). */
+ * is known to reorder (RFC 8985). It is less than a heartbeat interval, after which the gap would show anyway. */
 static dgraft_time_ns gap_wait_ns(const struct dgraft_driver *driver, dgraft_node_id from)
 {
     const dgraft_time_ns max_ns = driver->base.options.core.heartbeat_interval_ns / 2;
@@ -21,7 +22,8 @@ static dgraft_time_ns gap_wait_ns(const struct dgraft_driver *driver, dgraft_nod
     return dgraft_min(wait_ns, max_ns);
 }
 
-/* A leader keeps only forwarded commands, and a follower only its leader's appends. */
+/* Returns how far a sender's frames have arrived in order. A leader keeps only forwarded commands, so there it is an
+ * offset in the member's stream. A follower keeps only its leader's appends, so there it is the last index. */
 static uint64_t position_of(const struct dgraft_driver *driver, dgraft_node_id from)
 {
     return driver->base.leads ? dgraft_forwarder_received(&driver->forwarder, from) : driver->log.cache.end - 1;
@@ -35,7 +37,7 @@ void dgraft_driver_drop_early(struct dgraft_driver *driver, dgraft_node_set send
     driver->reorder.senders &= ~senders;
 }
 
-/* Frames are kept for one leader and its term. */
+/* Frames are kept for one leader and its term, and dropped when either changes. Any step may change them. */
 static void follow_leader(struct dgraft_driver *driver)
 {
     if (driver->reorder.term != driver->forwarder.term || driver->reorder.leader != driver->forwarder.leader) {
@@ -54,7 +56,8 @@ static void step_frame(struct dgraft_driver *driver, const struct dgraft_frame *
     }
 }
 
-/* Releases the copy. The scratch buffers are large enough, because it was decoded before. */
+/* Steps a frame that was kept, and releases the copy. The scratch buffers are large enough, because the frame was
+ * decoded before. If memory is lacking for the step, the frame counts as lost. */
 static void step_copy(struct dgraft_driver *driver, struct dgraft_buffer *copy)
 {
     struct dgraft_frame frame;
@@ -67,8 +70,9 @@ static void step_copy(struct dgraft_driver *driver, struct dgraft_buffer *copy)
     follow_leader(driver);
 }
 
-/* Returns the position that must be reached before a frame; 0: it never waits. An empty append names a missing entry
- * only if the leader looks for the end of the log, or has had no acknowledgement for over two round trips. */
+/* Returns the position that must be reached before a frame; 0: it never waits. An append from another leader
+ * or term does not wait, because the core must see it. Nor does an empty one: it names a missing entry only if the
+ * leader looks for the end of the log, or has had no acknowledgement for over two round trips, and needs the answer. */
 static uint64_t awaited_by(const struct dgraft_driver *driver, const struct dgraft_frame *frame)
 {
     if (frame->header.type == DGRAFT_FRAME_FORWARD) {
@@ -87,6 +91,7 @@ void dgraft_driver_take_in_order(struct dgraft_driver *driver, const struct dgra
     follow_leader(driver);
     const uint64_t after = awaited_by(driver, frame);
     if (after > position_of(driver, from)) {
+        /* The turn may have begun long ago, which would shorten the wait. */
         const dgraft_time_ns clock_ns = dgraft_base_clock_ns(&driver->base); /* 0 without a clock */
         const dgraft_time_ns now_ns = dgraft_max(clock_ns, driver->base.now_ns);
         const dgraft_time_ns due_ns = now_ns + gap_wait_ns(driver, from);
@@ -94,19 +99,23 @@ void dgraft_driver_take_in_order(struct dgraft_driver *driver, const struct dgra
         if (dgraft_early_keep(early, after, datagram->bytes, frame->frame_bytes, due_ns)) {
             return;
         }
+        /* There is no space to keep it, so it is stepped now, and the sender learns of the gap. */
     }
 
     step_frame(driver, frame, datagram->buffer);
     follow_leader(driver);
-    if (dgraft_early_in_time(early, position_of(driver, from))) {
+    if (dgraft_early_in_time(early, position_of(driver, from))) { /* it closes a gap before anyone asked for it */
         driver->reorder.reorders_until_ns[from] = driver->base.now_ns + REORDERS_NS;
     }
 
+    /* Each frame that has waited may let the next one follow. */
     for (struct dgraft_buffer *copy; (copy = dgraft_early_take(early, position_of(driver, from))) != NULL;) {
         step_copy(driver, copy);
     }
 }
 
+/* A gap is reported by stepping a frame that follows it: the core refuses the append, or the forwarder answers that
+ * commands are missing. */
 void dgraft_driver_report_gaps(struct dgraft_driver *driver)
 {
     follow_leader(driver);
@@ -124,7 +133,7 @@ dgraft_time_ns dgraft_driver_gaps_due_at(const struct dgraft_driver *driver)
     dgraft_time_ns at_ns = UINT64_MAX;
     for (dgraft_node_set left = driver->reorder.senders; left != 0; left &= left - 1) {
         const dgraft_time_ns due_ns = driver->reorder.from[dgraft_node_set_first(left)].due_ns;
-        if (due_ns != 0 && due_ns < at_ns) {
+        if (due_ns != 0 && due_ns < at_ns) { /* 0: this sender has no gap left to report */
             at_ns = due_ns;
         }
     }

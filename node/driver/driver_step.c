@@ -7,12 +7,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The driver whose core this thread is running. */
+/* The driver whose core this thread is running. The core reports a broken invariant without saying whose it is. */
 static _Thread_local struct dgraft_driver *stepping;
 
 void dgraft_driver_broken(struct dgraft_driver *driver, const char *rule)
 {
-    /* A program's own loop may never come to a line, and the process must end at once. */
+    /* If the program's functions are dispatched to its own loop, that loop may never get to the line. The process must
+     * end at once, so the line then goes to stderr. */
     const bool may_log =
         driver->base.options.sink.log != NULL && dgraft_machine_dispatch(&driver->base.options.machine) == NULL;
     dgraft_driver_flight_save(driver);
@@ -27,6 +28,7 @@ void dgraft_driver_broken(struct dgraft_driver *driver, const char *rule)
     abort();
 }
 
+/* Called by the core when one of its assertions fails. */
 void dgraft_core_broken(const char *function, const char *rule)
 {
     char text[512];
@@ -52,8 +54,9 @@ static dgraft_time_ns event_time(const struct dgraft_driver *driver)
 
 static void step_once(struct dgraft_driver *driver, struct dgraft_event *event, const struct driver_frame *frame)
 {
+    const bool checks_invariants = driver->events.before != NULL;
     event->now_ns = event_time(driver);
-    if (driver->events.before != NULL) {
+    if (checks_invariants) {
         memcpy(driver->events.before, driver->core, dgraft_core_size(&driver->base.options.core));
     }
     if (driver->recorder.flight != NULL) {
@@ -70,7 +73,7 @@ static void step_once(struct dgraft_driver *driver, struct dgraft_event *event, 
         (void)fprintf(stderr, "dgraft: event %d: %s\n", (int)event->kind, dgraft_status_text(status));
         dgraft_driver_broken(driver, "the driver makes only events that the core allows");
     }
-    if (driver->events.before != NULL) {
+    if (checks_invariants) {
         const char *rule = dgraft_core_check(driver->core);
         if (rule == NULL) {
             rule = dgraft_core_check_step(driver->events.before, driver->core, event, driver->actions);
@@ -82,8 +85,8 @@ static void step_once(struct dgraft_driver *driver, struct dgraft_event *event, 
 
     dgraft_driver_carry_out(driver, frame);
 
-    /* A node that has stopped while it opened its storage again may have read only a part of its members. */
-    if (driver->events.before != NULL && !driver->base.health.halted && !dgraft_peers_members_agree(&driver->peers)) {
+    /* A node that has halted while it opened its storage again may have read only a part of its members. */
+    if (checks_invariants && !driver->base.health.halted && !dgraft_peers_members_agree(&driver->peers)) {
         dgraft_driver_broken(driver, "the driver goes by the members that the core goes by");
     }
 }
@@ -100,8 +103,9 @@ static void step_with_answers(struct dgraft_driver *driver, struct dgraft_event 
     }
 }
 
-/* This cannot wait for the turn's other proposals. Once the no-op is committed, the core may append a membership, and
- * the cluster would no longer count as new. */
+/* The first leader of a cluster that is to begin above command version 1 appends that upgrade. This cannot wait for the
+ * turn's other proposals: once the no-op is committed, the core may append a membership, and the cluster would no
+ * longer count as new. */
 static void step_first_upgrade(struct dgraft_driver *driver)
 {
     struct proposal_round round = {.left = 1,
@@ -126,7 +130,7 @@ void dgraft_driver_step_frame(struct dgraft_driver *driver, struct dgraft_event 
 {
     const bool led = driver->base.leads;
     step_with_answers(driver, event, frame);
-    if (!led && driver->base.leads) {
+    if (!led && driver->base.leads) { /* this step has elected the node */
         step_first_upgrade(driver);
     }
 }
