@@ -13,10 +13,13 @@
 #include "driver_top.h"
 #include "wire/posix/min_max.h"
 
+/* The first pause in election timeouts, and how often it doubles: by default from 0.6 s to ten minutes. Longer pauses
+ * would stop proposals less often, but leave a worse member in the lead for longer. */
 #define PAUSE_TIMEOUTS 2u
 #define DOUBLINGS_MAX  10u
 
-/* The attempts are forgotten when the member has led for a minute, or the last one is an hour older than its pause. */
+/* The attempts are forgotten when the member has led for a minute, or the last one is an hour older than its pause.
+ * Otherwise restarts that are months apart would add up to the longest pause. */
 #define PROVEN_NS (60 * NS_PER_S)
 #define FORGET_NS (3600 * NS_PER_S)
 
@@ -26,6 +29,7 @@ static dgraft_time_ns grace_ns(const struct dgraft_driver *driver)
     return driver->base.options.core.election_timeout_ns / 4;
 }
 
+/* A member's rank is its place in the list. 0 is the best, and the list's length means that it is not listed. */
 static dgraft_time_ns pause_ns(const struct dgraft_driver *driver, uint32_t rank)
 {
     return PAUSE_TIMEOUTS * driver->base.options.core.election_timeout_ns << driver->leaders.attempts[rank].count;
@@ -43,21 +47,33 @@ static void forget_attempts(struct dgraft_driver *driver, dgraft_node_id leader)
     struct driver_leaders *leaders = &driver->leaders;
     const dgraft_time_ns now_ns = driver->base.now_ns;
     for (uint32_t rank = 0; rank < leaders->list.count; rank++) {
-        if ((leaders->list.ids[rank] == leader && now_ns - leaders->since_ns >= PROVEN_NS) ||
-            now_ns - leaders->attempts[rank].newest_ns >= pause_ns(driver, rank) + FORGET_NS) {
+        const bool has_proven_itself = leaders->list.ids[rank] == leader && now_ns - leaders->since_ns >= PROVEN_NS;
+        const bool is_long_ago = now_ns - leaders->attempts[rank].newest_ns >= pause_ns(driver, rank) + FORGET_NS;
+        if (has_proven_itself || is_long_ago) {
             leaders->attempts[rank].count = 0;
         }
     }
 }
 
-/* Notes a new leadership, and counts it if it looks like another leader's handover. */
+/* Returns whether the new leader, of this rank, seems to have taken over by a handover. No message says so. */
+static bool looks_like_handover(const struct dgraft_driver *driver, const struct dgraft_core_status *core,
+                                uint32_t rank)
+{
+    const struct driver_leaders *leaders = &driver->leaders;
+    if (leaders->leader == 0 || leaders->leader == core->self) {
+        return false; /* no leader was known before; or it was this node, which has counted its own handover */
+    }
+
+    /* A handover takes one term, goes to a better member, and follows that member's pause. */
+    return core->term == leaders->term + 1 && rank < dgraft_leaders_rank(&leaders->list, leaders->leader) &&
+           driver->base.now_ns - leaders->since_ns >= pause_ns(driver, rank);
+}
+
 static void note_leadership(struct dgraft_driver *driver, const struct dgraft_core_status *core)
 {
     struct driver_leaders *leaders = &driver->leaders;
     const uint32_t rank = dgraft_leaders_rank(&leaders->list, core->leader);
-    if (leaders->leader != 0 && leaders->leader != core->self && core->term == leaders->term + 1 &&
-        rank < dgraft_leaders_rank(&leaders->list, leaders->leader) &&
-        driver->base.now_ns - leaders->since_ns >= pause_ns(driver, rank)) {
+    if (looks_like_handover(driver, core, rank)) {
         count_attempt(driver, rank);
     }
     leaders->leader = core->leader;
@@ -65,8 +81,9 @@ static void note_leadership(struct dgraft_driver *driver, const struct dgraft_co
     leaders->since_ns = driver->base.now_ns;
 }
 
-/* Under load every follower is some entries behind. It keeps up if it has what was committed a moment ago, or three
- * of its program's own commits ago. */
+/* Under load every follower is some entries behind. So `due`, which a member must have reached to count as keeping up,
+ * is the commit index of one period ago. A leader compares it with what the followers have stored. A follower compares
+ * it with what it has applied, so its period also allows for three of its program's commits, which may be slow. */
 static void advance_due_index(struct dgraft_driver *driver, const struct dgraft_core_status *core)
 {
     struct driver_leaders *leaders = &driver->leaders;
@@ -82,11 +99,18 @@ static bool is_fit_to_lead(const struct dgraft_driver *driver, const struct dgra
 {
     const bool is_healthy =
         driver->health_tracker.watch.cause == HEALTH_CAUSE_NONE && driver->health_tracker.progress.caught_up;
-    const bool avoids_leading = core->disk_alarm || driver->base.health.reluctant ||
-                                dgraft_health_tracker_refuses_to_lead(&driver->health_tracker) ||
-                                atomic_load(&driver->leaving.asked);
-    return is_healthy && !avoids_leading && dgraft_node_set_has(core->membership.voters, core->self) &&
-           driver->applier.applied >= driver->leaders.due;
+    if (!is_healthy) {
+        return false;
+    }
+    if (core->disk_alarm || driver->base.health.reluctant) {
+        return false; /* its disk is slow or nearly full, or its state is not usable: the core avoids leading */
+    }
+    if (dgraft_health_tracker_refuses_to_lead(&driver->health_tracker) || atomic_load(&driver->leaving.asked)) {
+        return false; /* it has been slow lately, or is closing, and would ignore the leader's TIMEOUT_NOW */
+    }
+
+    /* A leader that must first apply a backlog could answer nothing meanwhile. */
+    return dgraft_node_set_has(core->membership.voters, core->self) && driver->applier.applied >= driver->leaders.due;
 }
 
 static bool offers_to_lead(const struct dgraft_driver *driver, const struct dgraft_core_status *core)
@@ -95,6 +119,8 @@ static bool offers_to_lead(const struct dgraft_driver *driver, const struct dgra
     if (core->leader == 0 || !is_fit_to_lead(driver, core)) {
         return false;
     }
+
+    /* It offers unasked to a worse leader, and to any leader that asks because it is closing. */
     return dgraft_leaders_rank(&leaders->list, core->self) < dgraft_leaders_rank(&leaders->list, core->leader) ||
            dgraft_peers_intends_handover(&driver->peers, core->leader, leaders->since_ns);
 }
@@ -104,14 +130,17 @@ static dgraft_node_set find_candidates(const struct dgraft_driver *driver, const
 {
     const struct driver_leaders *leaders = &driver->leaders;
     dgraft_node_set candidates = 0;
-    if (core->role != DGRAFT_ROLE_LEADER || core->transfer_target != 0 || core->membership.outgoing != 0 ||
-        core->membership.index > core->commit) {
-        return 0;
+    if (core->role != DGRAFT_ROLE_LEADER || core->transfer_target != 0) {
+        return 0; /* it has no leadership to give, or is handing it over already */
+    }
+    if (core->membership.outgoing != 0 || core->membership.index > core->commit) {
+        return 0; /* a change of members is under way, so the voters are not settled */
     }
 
     for (const struct dgraft_peer_status *peer = core->peers; peer < core->peers + core->peer_count; peer++) {
-        if (peer->voter && peer->recent && peer->match >= leaders->due &&
-            dgraft_leaders_rank(&leaders->list, peer->id) < leaders->list.count) {
+        /* Proposals stop until the successor has the whole log, so it must answer, and lack little. */
+        const bool keeps_up = peer->recent && peer->match >= leaders->due;
+        if (peer->voter && keeps_up && dgraft_leaders_rank(&leaders->list, peer->id) < leaders->list.count) {
             candidates |= dgraft_node_set_of(peer->id);
         }
     }
@@ -129,7 +158,8 @@ static void hand_over(struct dgraft_driver *driver, uint32_t rank)
     dgraft_driver_step(driver, &event);
 }
 
-/* An offer is accepted only in the turn in which it arrives: later, its sender may have stopped. */
+/* Hands over to the best member that ranks above this node and has offered for its whole pause. An offer is accepted
+ * only in the turn in which it arrives: later, its sender may have stopped. */
 static void accept_offer(struct dgraft_driver *driver, const struct dgraft_core_status *core)
 {
     const struct driver_leaders *leaders = &driver->leaders;
@@ -143,6 +173,8 @@ static void accept_offer(struct dgraft_driver *driver, const struct dgraft_core_
             !dgraft_peers_intends_handover(&driver->peers, id, leaders->since_ns)) {
             continue;
         }
+
+        /* The pause counts from the first offer, the election or the last attempt, whichever was last. */
         const struct peer_handover_intent *offer = &driver->peers.of[id].handover_intent;
         const dgraft_time_ns due_ns =
             dgraft_max(dgraft_max(offer->since_ns, leaders->since_ns), leaders->attempts[rank].newest_ns) +
@@ -151,7 +183,7 @@ static void accept_offer(struct dgraft_driver *driver, const struct dgraft_core_
             hand_over(driver, rank);
         }
         if (now_ns + driver->base.options.core.election_timeout_ns >= due_ns) {
-            return; /* a worse member would only hand over again */
+            return; /* this member's pause is over, or nearly so: a worse one would only hand over again */
         }
     }
 }
@@ -159,7 +191,7 @@ static void accept_offer(struct dgraft_driver *driver, const struct dgraft_core_
 void dgraft_driver_prefer_leaders(struct dgraft_driver *driver)
 {
     if (driver->leaders.list.count == 0) {
-        return;
+        return; /* the option is not set */
     }
 
     struct dgraft_core_status core;
@@ -171,6 +203,9 @@ void dgraft_driver_prefer_leaders(struct dgraft_driver *driver)
 
     forget_attempts(driver, core.leader);
     advance_due_index(driver, &core);
+
+    /* The partners are told that this node intends a handover. From a follower that is an offer, and from a closing
+     * leader a request for offers. A leader in any other stage of closing accepts none. */
     if (core.role != DGRAFT_ROLE_LEADER) {
         partners = offers_to_lead(driver, &core) ? dgraft_node_set_of(core.leader) : 0;
     } else if (driver->leaving.stage == LEAVING_OFFERS) {
@@ -181,12 +216,15 @@ void dgraft_driver_prefer_leaders(struct dgraft_driver *driver)
     dgraft_peers_intend_handover(&driver->peers, partners);
 }
 
+/* Such a member may ignore votes. A start time of 0 is unknown. */
 static bool has_just_started(const struct dgraft_driver *driver, dgraft_node_id id)
 {
     const dgraft_time_ns started_ns = dgraft_peers_started_at(&driver->peers, id);
     return started_ns != 0 && driver->base.now_ns - started_ns < driver->base.options.core.election_timeout_ns;
 }
 
+/* The leader asked for offers when the stage began, an election timeout before its end. It waits for the best candidate
+ * until the grace time is over, and then takes the best that has offered. */
 bool dgraft_driver_awaits_offers(struct dgraft_driver *driver)
 {
     const struct dgraft_leaders *list = &driver->leaders.list;
@@ -224,7 +262,11 @@ struct driver_leadership dgraft_driver_leadership(const struct dgraft_driver *dr
     struct dgraft_core_status core;
     dgraft_core_status(driver->core, &core);
     const bool leads = core.leader == core.self;
+
+    /* The core's applied index never falls, so it is ahead while a lost state is rebuilt. */
     const bool rebuilds = driver->applier.state_lost || driver->applier.applied < core.applied;
+
+    /* A new leader has all that earlier ones committed only once it has applied an entry of its own term [§6.4]. */
     return (struct driver_leadership){
         .leader = core.leader,
         .own_term = leads ? core.term : 0,

@@ -1,6 +1,6 @@
-/* Prepares a node for closing, so that it leaves nothing to the others that they would have to wait out. First it closes
- * its sessions, which would otherwise stay in the table for an hour. Then a leader hands over. Each step is given up
- * after an election timeout. */
+/* Prepares a node for closing, so that the others need not wait for any timeout. First it closes its sessions, which
+ * would otherwise stay in the table for an hour. Then a leader hands over: to a member of the option `leaders` that
+ * offers, or else to any voter. Each stage is given up after an election timeout. */
 #include "driver_top.h"
 
 void dgraft_driver_leave(struct dgraft_driver *driver, void (*left)(void *context, dgraft_node_id successor),
@@ -19,8 +19,11 @@ static void begin_stage(struct dgraft_driver *driver, enum leaving_stage stage)
 
 static bool waits_for_sessions(struct dgraft_driver *driver)
 {
-    return dgraft_forwarder_can_close(&driver->forwarder) && !dgraft_forwarder_close_sessions(&driver->forwarder) &&
-           driver->base.now_ns < driver->leaving.until_ns;
+    if (!dgraft_forwarder_can_close(&driver->forwarder)) {
+        return false; /* a session is closed by an entry, which a removed or halted node cannot get */
+    }
+    const bool are_closed = dgraft_forwarder_close_sessions(&driver->forwarder);
+    return !are_closed && driver->base.now_ns < driver->leaving.until_ns;
 }
 
 static bool is_transferring(const struct dgraft_driver *driver)
@@ -30,8 +33,8 @@ static bool is_transferring(const struct dgraft_driver *driver)
     return core.transfer_target != 0;
 }
 
-/* A transfer that is under way may be to a voter that has stopped, so this node's own follows it. That is repeated if it
- * ends early, as it does when the members change. */
+/* A transfer that is under way already may be to a voter that has stopped. So a node that still leads after it begins
+ * one of its own, to any voter. That is repeated if it ends early, as it does when the members change. */
 static bool waits_for_successor(struct dgraft_driver *driver)
 {
     struct driver_leaving *leaving = &driver->leaving;
@@ -41,7 +44,7 @@ static bool waits_for_successor(struct dgraft_driver *driver)
     if (driver->base.leads && !is_transferring(driver)) {
         struct dgraft_event event = {.kind = DGRAFT_EVENT_TRANSFER,
                                      .u.transfer.id = dgraft_base_next_id(&driver->base)};
-        if (!leaving->transferred) {
+        if (!leaving->transferred) { /* the stage's time counts from the first transfer of its own */
             begin_stage(driver, LEAVING_LEADERSHIP);
         }
         leaving->transferred = true;
@@ -50,6 +53,7 @@ static bool waits_for_successor(struct dgraft_driver *driver)
     return is_transferring(driver);
 }
 
+/* One call passes through all stages that have nothing to wait for. */
 void dgraft_driver_continue_leaving(struct dgraft_driver *driver)
 {
     struct driver_leaving *leaving = &driver->leaving;
@@ -67,6 +71,8 @@ void dgraft_driver_continue_leaving(struct dgraft_driver *driver)
     }
     if (leaving->stage == LEAVING_LEADERSHIP && !waits_for_successor(driver)) {
         leaving->stage = LEAVING_DONE;
+
+        /* A leader is reported as the successor only if this node has begun a transfer, and no longer leads. */
         const bool handed_over = (leaving->preferred || leaving->transferred) && !driver->base.leads;
         leaving->left(leaving->context, handed_over ? driver->forwarder.leader : 0);
     }

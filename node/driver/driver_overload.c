@@ -12,18 +12,28 @@
 #include "driver_top.h"
 #include "node/protocol/request_kinds.h"
 
-#define OVERLOADED_NS     (50 * NS_PER_MS)
-#define ELECTION_NS       NS_PER_S
-#define HEARD_HEARTBEATS  2u
-#define DROPPED_BYTES_MAX 1024u /* a larger payload may have come in fragments, which have been acknowledged */
+/* Long enough to serve a short burst in full, and well below the default election timeout of 300 ms. */
+#define OVERLOADED_NS (50 * NS_PER_MS)
 
-/* Returns whether every client that waits repeats this request. Operators and members send few. */
+/* Enough for an election. It is limited because a node in a minority finds no leader, and must answer again. */
+#define ELECTION_NS NS_PER_S
+
+/* A follower counts as heard for so many heartbeat intervals, so that one late answer drops no requests. */
+#define HEARD_HEARTBEATS 2u
+
+/* A larger payload may have come in fragments, which have been acknowledged. */
+#define DROPPED_BYTES_MAX 1024u
+
+/* Returns whether every client that waits repeats this request. Only those are dropped: operators and members send few,
+ * and should be answered especially now. */
 static bool is_repeated_by_clients(const struct dgraft_client_request *request)
 {
     switch (request->kind) {
     case KV_GET:
     case KV_LIST:
-    case KV_LIST_VALUES: /* only raftctl reads locally, often because there is no leader */
+    case KV_LIST_VALUES:
+        /* All but a local read, which has KV_READ_LOCAL in its second field. Only raftctl reads locally, often because
+         * there is no leader. */
         return request->payload_bytes < 2 * sizeof(uint32_t) ||
                dgraft_get_u32(request->payload + sizeof(uint32_t)) != KV_READ_LOCAL;
     case KV_PUT:
@@ -61,6 +71,7 @@ static bool leads_and_hears_majority(const struct dgraft_driver *driver)
         }
     }
 
+    /* During a change of members, the old voters must have a majority, too [§4.3]. */
     return dgraft_node_set_majority(heard, core.membership.voters) &&
            dgraft_node_set_majority(heard, core.membership.outgoing);
 }
@@ -76,7 +87,7 @@ void dgraft_driver_overload_begin(struct dgraft_driver *driver)
 {
     struct driver_overload *overload = &driver->overload;
     overload->requests = 0;
-    if (!overload->is_overloaded) {
+    if (!overload->is_overloaded) { /* the last turn was not, so dropping ends, unless an election needs it */
         overload->drops = overload->drops && awaits_election(driver);
     } else if (!overload->drops && driver->base.now_ns > overload->since_ns + OVERLOADED_NS) {
         overload->drops = !leads_and_hears_majority(driver);
@@ -90,7 +101,8 @@ bool dgraft_driver_overload_admit(struct driver_overload *overload, const struct
         return true;
     }
 
-    if (frame->frame_bytes == rest_bytes) { /* those that share a datagram count as one */
+    /* The count is compared with that of datagrams, so only the last frame of each counts. */
+    if (frame->frame_bytes == rest_bytes) {
         overload->requests++;
     }
     return !overload->drops;
@@ -101,9 +113,13 @@ bool dgraft_driver_overload_admit(struct driver_overload *overload, const struct
 void dgraft_driver_overload_end(struct driver_overload *overload, struct driver_intake intake, dgraft_time_ns now_ns)
 {
     if (!overload->is_overloaded) {
-        overload->since_ns = now_ns;
+        overload->since_ns = now_ns; /* if an overload follows, it begins with this turn */
     }
-    overload->is_overloaded = intake.socket != 0 && (2 * overload->requests > intake.socket || intake.clients != 0);
+
+    const bool socket_has_more = intake.socket != 0;
+    const bool mostly_requests = 2 * overload->requests > intake.socket;
+    const bool requests_are_left = intake.clients != 0;
+    overload->is_overloaded = socket_has_more && (mostly_requests || requests_are_left);
     if (overload->is_overloaded) {
         overload->last_ns = now_ns;
     }
