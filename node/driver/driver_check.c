@@ -6,7 +6,8 @@ static bool can_apply(const struct dgraft_driver *driver, const struct dgraft_co
 {
     const struct applier *applier = &driver->applier;
     const struct health_damage *damage = &driver->base.health.damage;
-    if (applier->state_lost || core->repairing || damage->noticed || damage->reported) {
+    const bool is_damaged = core->repairing || damage->noticed || damage->reported;
+    if (applier->state_lost || is_damaged) {
         return false; /* a rebuild or a repair comes first */
     }
     if (applier->keeps_slot || driver->snapshotter.making.saving != NULL) {
@@ -22,6 +23,8 @@ static const char *check_wake_up(const struct dgraft_driver *driver, const struc
 {
     const struct dgraft_read *read = driver->requests.reads.indexed.first;
     const bool can_read = read != NULL && read->index <= driver->applier.applied;
+
+    /* The deadline is computed only after the chores, so one that a module has set since would be missed. */
     if (dgraft_chores_find_deadline(driver) < driver->chores.deadline_ns) {
         return "routine sets no deadline for the chores";
     }

@@ -1,4 +1,5 @@
-/* Gives the feed its requests, and what it must know about this node (driver_top.h). */
+/* Gives the feed, which serves the processes that follow the log or its events, their requests and what it must know
+ * about this node. */
 #include "driver_top.h"
 
 static struct feed_facts gather_facts(const struct dgraft_driver *driver)
@@ -22,7 +23,8 @@ void dgraft_driver_take_feed_request(struct dgraft_driver *driver, const struct 
 {
     const struct feed_facts facts = gather_facts(driver);
     if (request->request.kind == FEED_LOG) {
-        dgraft_driver_note_archiver(driver); /* a follower may be the next leader */
+        /* An archiver asks, so the log is kept for it. A follower notes that, too, since it may be the next leader. */
+        dgraft_driver_note_archiver(driver);
     }
     dgraft_feed_take_request(&driver->feed, &facts, request, program);
 }

@@ -31,7 +31,7 @@ void dgraft_driver_flight_turn(struct dgraft_driver *driver)
 {
     struct dgraft_flight_stats stats;
     if (driver->recorder.flight == NULL || driver->recorder.failed) {
-        return;
+        return; /* a failure is logged only once */
     }
 
     dgraft_flight_wall_clock(driver->recorder.flight, driver->base.wall_ns);

@@ -7,9 +7,9 @@
 
 #include <stdio.h>
 
-/* How often the storage may report damage when it is read, and have none when it is opened, before it counts as
- * unreliable; and how often it may be opened again for any reason. A wrong bit now and then does not mean that the disk
- * is bad, so counting begins again after a quiet minute. */
+/* The node halts if the storage reports damage more than FALSE_ALARMS_MAX times that opening it does not find, or
+ * is opened again more than REOPENED_MAX times in all. The second limit is higher, because repairs of real damage
+ * count towards it. */
 #define FALSE_ALARMS_MAX 3u
 #define REOPENED_MAX     32u
 
@@ -17,7 +17,6 @@
  * bad. */
 #define QUIET_NS (60 * NS_PER_S)
 
-/* Forgets earlier damage after a quiet time. */
 static void reset_count_if_quiet(struct dgraft_driver *driver)
 {
     if (driver->reopening.quiet_since_ns != 0 && driver->base.now_ns - driver->reopening.quiet_since_ns >= QUIET_NS) {
@@ -31,25 +30,34 @@ static void reset_count_if_quiet(struct dgraft_driver *driver)
 static bool saves_before_reopening(struct dgraft_driver *driver, const struct dgraft_why *why)
 {
     const dgraft_node_set members = dgraft_membership_all(dgraft_core_membership(driver->core));
-    if (members != dgraft_node_set_of(driver->base.identity.node) ||
-        !dgraft_machine_saves(&driver->base.options.machine) || dgraft_applier_machine_ahead(&driver->applier) ||
-        dgraft_applier_rebuilds(&driver->applier)) {
+    const bool is_only_member = members == dgraft_node_set_of(driver->base.identity.node);
+    if (!is_only_member || !dgraft_machine_saves(&driver->base.options.machine)) {
         return false;
     }
-    if (dgraft_health_await_snapshot(&driver->base, why)) {
+    if (dgraft_applier_machine_ahead(&driver->applier) || dgraft_applier_rebuilds(&driver->applier)) {
+        return false; /* the sessions or the state must still be read from the log, so there is nothing whole to save */
+    }
+
+    const bool is_first_report = dgraft_health_await_snapshot(&driver->base, why);
+    if (is_first_report) {
         dgraft_snapshotter_replace(&driver->snapshotter, why);
     }
-    return driver->snapshotter.making.replace;
+    return driver->snapshotter.making.replace; /* true until that snapshot is made */
 }
 
 void dgraft_driver_damaged(struct dgraft_driver *driver, const struct dgraft_why *why)
 {
-    if (!dgraft_health_take_damage(&driver->base) || saves_before_reopening(driver, why)) {
+    if (!dgraft_health_take_damage(&driver->base)) {
+        return; /* the node has halted, or the core knows already */
+    }
+    if (saves_before_reopening(driver, why)) {
         return;
     }
+
+    /* The core stops leading, and asks for the storage to be opened again, which shows what is damaged. */
     struct dgraft_event event = dgraft_health_damage_event(&driver->base, why);
     reset_count_if_quiet(driver);
-    driver->reopening.false_alarms++;
+    driver->reopening.false_alarms++; /* until that opening confirms the damage */
     dgraft_driver_step(driver, &event);
 }
 
@@ -73,10 +81,13 @@ static enum dgraft_status restart_storage(struct dgraft_driver *driver, struct d
     const struct dgraft_membership *members = dgraft_core_membership(driver->core);
     struct dgraft_found before;
 
+    /* A storage that has lost its term, vote or log tail continues under a new disk id, `successor`, and catches up from
+     * the other voters. The only voter has none, so it gives no such id: the storage then refuses to open, and changes
+     * nothing. That does not apply to a node that is joining, and whose log so far names an earlier disk with its id. */
     dgraft_storage_found(driver->log.storage, &before);
-    if ((members->voters | members->outgoing) == dgraft_node_set_of(driver->base.identity.node) &&
-        dgraft_found_means(&before, members)) {
-        options.successor = 0; /* no other voter knows what it forgot: then nothing is changed */
+    const bool is_only_voter = (members->voters | members->outgoing) == dgraft_node_set_of(driver->base.identity.node);
+    if (is_only_voter && dgraft_found_means(&before, members)) {
+        options.successor = 0;
     }
 
     reset_modules(driver);
@@ -85,6 +96,8 @@ static enum dgraft_status restart_storage(struct dgraft_driver *driver, struct d
         return status;
     }
 
+    /* A node that had halted starts as a working one, and is halted as before if that fails. Any other node is halted by
+     * the caller, which reports the cause. */
     const bool halted = driver->base.health.halted;
     dgraft_health_resume(&driver->base);
     const enum dgraft_status started = dgraft_driver_start(driver, why);
@@ -103,11 +116,13 @@ static enum dgraft_status open_again(struct dgraft_driver *driver, struct dgraft
     if (status == DGRAFT_STATUS_DAMAGED || status == DGRAFT_STATUS_NOT_FOUND) {
         dgraft_driver_lose_files(driver, why);
     } else if (status != DGRAFT_OK && dgraft_why_is_shortage(why)) {
+        /* Disk space, memory and descriptors may come back, so this counts as a full disk, and is tried again. */
         dgraft_storage_stall(driver->log.storage, why);
     }
     return status;
 }
 
+/* Returns why the storage should not be opened yet again; NULL: it may be. */
 static const char *reason_to_distrust(const struct dgraft_driver *driver)
 {
     if (driver->reopening.false_alarms > FALSE_ALARMS_MAX) {
@@ -139,34 +154,55 @@ static void reopen_and_report(struct dgraft_driver *driver)
     driver->reopening.quiet_since_ns = 0; /* this may have taken long, so use the next turn's time */
     dgraft_storage_found(driver->log.storage, &found);
     if (found.damage_found[0] != '\0') {
-        driver->reopening.false_alarms = 0;
+        driver->reopening.false_alarms = 0; /* the damage was real */
     }
 
     dgraft_base_log(&driver->base, DGRAFT_LOG_WARNING, "the directory was opened again: %s",
                     found.damage_count == 0 ? "nothing is damaged" : "some entries are damaged");
 }
 
+/* Returns whether the core has asked for the storage to be opened again, and that can be done now. */
+static bool can_reopen(const struct dgraft_driver *driver)
+{
+    if (!driver->base.health.reopen_wanted) {
+        return false;
+    }
+    if (driver->base.health.halted || driver->base.closing) {
+        return false; /* it would not take part afterwards */
+    }
+
+    /* Writes and repairs that are still in memory would be lost, and no other thread may be using the storage. */
+    const bool all_is_written = driver->log.pending.seq == 0 && driver->log.repair.count == 0;
+    return all_is_written && dgraft_driver_files_idle(driver);
+}
+
 void dgraft_driver_reopen(struct dgraft_driver *driver)
 {
-    if (driver->reopening.quiet_since_ns == 0) {
+    if (driver->reopening.quiet_since_ns == 0) { /* these are the first chores since the storage was opened */
         driver->reopening.quiet_since_ns = driver->base.now_ns;
     }
+
+    /* Modules cannot step the core, so they leave the faults that they find here. */
     if (driver->base.health.damage.fatal) {
         dgraft_driver_halt(driver, &driver->base.health.damage.why);
     } else if (driver->base.health.damage.noticed) {
         dgraft_driver_damaged(driver, &driver->base.health.damage.why);
     }
+
+    /* A state that the program has reported as lost is rebuilt without this. But one that was freed for a snapshot which
+     * was then not installed must be loaded as at a start. */
     if (driver->applier.state_lost && !dgraft_applier_rebuilds(&driver->applier) && !driver->base.health.halted) {
         struct dgraft_event event = {.kind = DGRAFT_EVENT_DAMAGED}; /* the core ends its writes, then asks to reopen */
         dgraft_driver_step(driver, &event);
     }
-    if (driver->base.health.reopen_wanted && !driver->base.health.halted && !driver->base.closing &&
-        driver->log.pending.seq == 0 && driver->log.repair.count == 0 && dgraft_driver_files_idle(driver)) {
+
+    if (can_reopen(driver)) {
         dgraft_health_begin_reopen(&driver->base);
         reopen_and_report(driver);
     }
 }
 
+/* It is unknown how much of the failed write is on the disk, so the node resumes by opening its storage again. */
 void dgraft_driver_resume(struct dgraft_driver *driver)
 {
     struct dgraft_why why = {.text = ""};
@@ -175,6 +211,7 @@ void dgraft_driver_resume(struct dgraft_driver *driver)
     }
     const enum dgraft_status status = open_again(driver, &why);
     if (!dgraft_health_tracker_end_resume(&driver->health_tracker, status, &why)) {
-        dgraft_driver_halt(driver, &why);
+        dgraft_driver_halt(driver,
+                           &why); /* it failed for another reason than lack of space, so waiting will not help */
     }
 }

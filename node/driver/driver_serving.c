@@ -3,6 +3,7 @@
 #include "driver_top.h"
 #include "wire/posix/min_max.h"
 
+/* A leader that is behind gets term 0, too: its state may lack commands, so it cannot tell which ones are due. */
 struct driver_serving dgraft_driver_serving(const struct dgraft_driver *driver)
 {
     if (!driver->base.leads) {
@@ -16,8 +17,8 @@ struct driver_serving dgraft_driver_serving(const struct dgraft_driver *driver)
                                    .log_time_ns = dgraft_log_time_now_ns(&driver->log)};
 }
 
-/* Members speak when the leader does, so its own pause is not their silence. Only the newest pause is left out, or a
- * leader that stutters would never miss a member. */
+/* Members only answer the leader, so a pause of the leader since it heard one does not count as that member's silence.
+ * Only the newest pause is left out, or a leader that pauses often would never miss a member. */
 static dgraft_time_ns silence_since(const struct base *base, dgraft_time_ns heard_at_ns)
 {
     const dgraft_time_ns paused_ns = heard_at_ns < base->gap_ended_at_ns ? base->gap_ns : 0;
@@ -36,7 +37,7 @@ void dgraft_driver_heard_times(const struct dgraft_driver *driver, uint64_t earl
     }
     for (uint32_t i = 0; i < core.peer_count; i++) {
         const dgraft_time_ns silence_ns = silence_since(&driver->base, core.peers[i].heard_at_ns);
-        if (core.peers[i].heard_at_ns != 0) {
+        if (core.peers[i].heard_at_ns != 0) { /* 0: never heard, so the member keeps `earliest_ns` */
             times_ns[core.peers[i].id] = dgraft_max(earliest_ns, dgraft_sub_or_zero(now_ns, silence_ns));
         }
     }

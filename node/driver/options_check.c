@@ -6,13 +6,15 @@
 #define ELECTION_TIMEOUT_MIN_NS NS_PER_MS
 #define HEARTBEAT_MIN_NS        (100 * NS_PER_US)
 
+/* A segment takes all of its disk space before it is used, and may have to be filled with zeros. */
 #define SEGMENT_BYTES_MAX (UINT64_C(1) << 30)
 
 static const char *stream_fault(const struct dgraft_state_stream *stream)
 {
-    if (stream->save_begin == NULL || stream->save_piece == NULL || stream->save_end == NULL ||
-        stream->load_begin == NULL || stream->load_piece == NULL || stream->load_take == NULL ||
-        stream->load_drop == NULL) {
+    const bool can_save = stream->save_begin != NULL && stream->save_piece != NULL && stream->save_end != NULL;
+    const bool can_load = stream->load_begin != NULL && stream->load_piece != NULL;
+    const bool can_end_load = stream->load_take != NULL && stream->load_drop != NULL;
+    if (!can_save || !can_load || !can_end_load) {
         return "machine.stream lacks a function: set all seven";
     }
     if (stream->state_is_lost != NULL && stream->state_clear == NULL) {
@@ -35,7 +37,7 @@ static const char *machine_fault(const struct dgraft_state_machine *machine)
                "stores its bookmark there";
     }
     if (machine->stream != NULL) {
-        return stream_fault(machine->stream);
+        return stream_fault(machine->stream); /* `snapshot` and `restore` are then not used */
     }
     if (machine->snapshot != NULL && machine->restore == NULL) {
         return "machine.snapshot is set and machine.restore is not: a node could not start from its own snapshot; set "
@@ -55,7 +57,9 @@ static const char *common_fault(const struct dgraft_state_machine *machine, cons
     if (directory == NULL || directory[0] == 0) {
         return "directory is not set: name one that dgraft_node_format or `raftctl format` has made";
     }
-    if ((snapshot_every != 0 || snapshot_log_bytes != 0) && machine->snapshot == NULL && machine->stream == NULL) {
+    const bool wants_snapshots = snapshot_every != 0 || snapshot_log_bytes != 0;
+    const bool can_snapshot = machine->snapshot != NULL || machine->stream != NULL;
+    if (wants_snapshots && !can_snapshot) {
         return "snapshot_every or snapshot_log_bytes is set, but the state machine cannot make snapshots: set "
                "machine.snapshot and machine.restore, or machine.stream";
     }
@@ -79,6 +83,7 @@ const char *dgraft_node_options_fault(const struct dgraft_node_options *options)
                "be filled with zeros";
     }
 
+    /* In a node's options, 0 chooses the default, which needs no check. */
     return common_fault(&options->machine, options->directory, options->snapshot_every, options->snapshot_log_bytes,
                         options->election_timeout_ns != 0 ? options->election_timeout_ns : ELECTION_TIMEOUT_MIN_NS);
 }
