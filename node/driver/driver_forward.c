@@ -15,7 +15,7 @@ static bool may_announce_to(const struct dgraft_driver *driver, dgraft_node_id i
         return false; /* no third voter keeps up */
     }
 
-    /* Two nodes are a majority of three voters at most, so there is no other one to look at. */
+    /* One third voter is enough to look at: with more than three voters, two are no majority anyway. */
     return dgraft_health_tracker_follower_stores(&driver->health_tracker, id) &&
            dgraft_health_tracker_follower_stores(&driver->health_tracker, dgraft_node_set_first(others));
 }
@@ -125,8 +125,8 @@ void dgraft_driver_append_held(struct dgraft_driver *driver, dgraft_node_id from
     }
 }
 
-/* A FORWARD is no message of the core, but its sender must belong to this cluster, too. So it is checked as if it had
- * asked for a read. */
+/* A FORWARD is not a message of the core, but its sender must belong to this cluster, too. So it is checked as if it
+ * had asked for a read. */
 static bool admit_forwarding_member(struct dgraft_driver *driver, const struct dgraft_frame_header *header,
                                     const struct dgraft_address *source)
 {
@@ -183,7 +183,7 @@ void dgraft_driver_serve_upper_layer(struct dgraft_driver *driver)
     dgraft_base_before_answer(&driver->base);     /* so that the program finds no status older than its results */
 
     /* As during `apply`, the lock is released, and another thread keeps the node in the cluster with brief turns. A
-     * driver without threads, as in the simulator, has no lock: then `unlocked` is false. */
+     * driver without threads of its own has no lock: then `unlocked` is false, and nothing runs meanwhile. */
     const bool unlocked = dgraft_base_begin_apply(&driver->base);
     upper.deliver(upper.context);
     if (unlocked) {

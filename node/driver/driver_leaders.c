@@ -23,7 +23,7 @@
 #define PROVEN_NS (60 * NS_PER_S)
 #define FORGET_NS (3600 * NS_PER_S)
 
-/* Returns a time that is longer than a round trip, and much shorter than a transfer may take. */
+/* Returns the grace time, which is longer than a round trip, and much shorter than a transfer may take. */
 static dgraft_time_ns grace_ns(const struct dgraft_driver *driver)
 {
     return driver->base.options.core.election_timeout_ns / 4;

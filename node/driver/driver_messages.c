@@ -185,7 +185,7 @@ void dgraft_driver_take_message(struct dgraft_driver *driver, struct dgraft_fram
         return;
     }
 
-    /* The core may append entries that were fetched for a repair, so they need slots as those of an append do. */
+    /* Entries that were fetched for a repair may replace the end of the log, so they need slots as an append's do. */
     if (frame->message.type == DGRAFT_MESSAGE_FETCH_ANSWER &&
         !dgraft_log_cache_reserve_beyond(&driver->log.cache, (size_t)frame->message.u.fetch_answer.count + 1)) {
         dgraft_driver_refuse_frame(driver, DGRAFT_REFUSAL_MEMORY, &datagram->source);

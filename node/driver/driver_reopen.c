@@ -7,9 +7,8 @@
 
 #include <stdio.h>
 
-/* The node halts if the storage reports damage more than FALSE_ALARMS_MAX times that opening it does not find, or
- * is opened again more than REOPENED_MAX times in all. The second limit is higher, because repairs of real damage
- * count towards it. */
+/* The node halts if the storage gives more false alarms than the first limit: it reports damage when it is read, and
+ * has none when it is opened. The second limit is for all openings, and is higher because repairs count towards it. */
 #define FALSE_ALARMS_MAX 3u
 #define REOPENED_MAX     32u
 
@@ -81,9 +80,10 @@ static enum dgraft_status restart_storage(struct dgraft_driver *driver, struct d
     const struct dgraft_membership *members = dgraft_core_membership(driver->core);
     struct dgraft_found before;
 
-    /* A storage that has lost its term, vote or log tail continues under a new disk id, `successor`, and catches up from
-     * the other voters. The only voter has none, so it gives no such id: the storage then refuses to open, and changes
-     * nothing. That does not apply to a node that is joining, and whose log so far names an earlier disk with its id. */
+    /* A storage that has lost its term, vote or log tail continues under a new disk id, `successor`, and catches up
+     * from the other voters. The only voter has none, so it gives no such id: the storage then refuses to open, and
+     * changes nothing. That does not apply to a node that is joining, and whose log so far names an earlier disk
+     * with its id. */
     dgraft_storage_found(driver->log.storage, &before);
     const bool is_only_voter = (members->voters | members->outgoing) == dgraft_node_set_of(driver->base.identity.node);
     if (is_only_voter && dgraft_found_means(&before, members)) {
@@ -96,8 +96,8 @@ static enum dgraft_status restart_storage(struct dgraft_driver *driver, struct d
         return status;
     }
 
-    /* A node that had halted starts as a working one, and is halted as before if that fails. Any other node is halted by
-     * the caller, which reports the cause. */
+    /* A node that had halted starts as a working one, and is halted as before if that fails. Any other node is
+     * halted by the caller, which reports the cause. */
     const bool halted = driver->base.health.halted;
     dgraft_health_resume(&driver->base);
     const enum dgraft_status started = dgraft_driver_start(driver, why);
@@ -189,8 +189,8 @@ void dgraft_driver_reopen(struct dgraft_driver *driver)
         dgraft_driver_damaged(driver, &driver->base.health.damage.why);
     }
 
-    /* A state that the program has reported as lost is rebuilt without this. But one that was freed for a snapshot which
-     * was then not installed must be loaded as at a start. */
+    /* A state that the program has reported as lost is rebuilt without this. But one that was freed for a snapshot
+     * which was then not installed must be loaded as at a start. */
     if (driver->applier.state_lost && !dgraft_applier_rebuilds(&driver->applier) && !driver->base.health.halted) {
         struct dgraft_event event = {.kind = DGRAFT_EVENT_DAMAGED}; /* the core ends its writes, then asks to reopen */
         dgraft_driver_step(driver, &event);
@@ -211,7 +211,6 @@ void dgraft_driver_resume(struct dgraft_driver *driver)
     }
     const enum dgraft_status status = open_again(driver, &why);
     if (!dgraft_health_tracker_end_resume(&driver->health_tracker, status, &why)) {
-        dgraft_driver_halt(driver,
-                           &why); /* it failed for another reason than lack of space, so waiting will not help */
+        dgraft_driver_halt(driver, &why); /* the cause is not lack of space, so waiting will not help */
     }
 }
