@@ -68,7 +68,7 @@ struct pending_proposals {
     dgraft_term term;                      /* at the last dgraft_proposals_refuse_stale */
     const struct dgraft_proposal *limited; /* may wait, and must get a log time up to `latest_ns`; NULL: none */
     uint64_t latest_ns;
-    struct proposal_queue zombies; /* answered and overwritten, but their bytes are still being written */
+    struct proposal_queue overwritten; /* answered and overwritten, but their bytes are still being written */
 };
 
 struct pending_reads {

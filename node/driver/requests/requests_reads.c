@@ -20,7 +20,7 @@ static struct dgraft_read *pop_read(struct read_queue *queue)
     return read;
 }
 
-static void join(struct read_queue *queue, struct read_queue more)
+static void append_reads(struct read_queue *queue, struct read_queue more)
 {
     *(queue->last != NULL ? &queue->last->next : &queue->first) = more.first;
     queue->last = more.last;
@@ -104,7 +104,7 @@ void dgraft_reads_begin_round(struct requests *requests)
 }
 
 /* Takes the reads requested since the last turn. */
-static void take_in(struct requests *requests)
+static void take_in_reads(struct requests *requests)
 {
     struct read_queue *queue = &requests->reads.queue;
     if (!dgraft_inbox_has(requests, WAITING_READS)) {
@@ -114,7 +114,7 @@ static void take_in(struct requests *requests)
     const struct read_queue came = inbox->reads;
     inbox->reads = (struct read_queue){0};
     dgraft_inbox_unlock(requests);
-    join(queue, came);
+    append_reads(queue, came);
 }
 
 bool dgraft_reads_next_event(struct requests *requests, struct dgraft_event *event)
@@ -124,7 +124,7 @@ bool dgraft_reads_next_event(struct requests *requests, struct dgraft_event *eve
         return false;
     }
 
-    take_in(requests);
+    take_in_reads(requests);
     if (requests->reads.queue.first == NULL) {
         return false;
     }
@@ -137,7 +137,7 @@ bool dgraft_reads_next_event(struct requests *requests, struct dgraft_event *eve
 }
 
 /* Returns whether a lease has expired: this thread may have been suspended since the core checked it. */
-static bool lease_over(const struct requests *requests, dgraft_time_ns until_ns)
+static bool lease_has_expired(const struct requests *requests, dgraft_time_ns until_ns)
 {
     return until_ns != 0 && requests->base->options.clock(requests->base->options.clock_context) >= until_ns;
 }
@@ -163,7 +163,7 @@ void dgraft_reads_take_index(struct requests *requests, const struct dgraft_acti
     }
 
     const struct read_queue taken = remove_group(requests, group);
-    if (lease_over(requests, ready->lease_until_ns)) {
+    if (lease_has_expired(requests, ready->lease_until_ns)) {
         ask_again(requests, taken);
         return;
     }
@@ -174,7 +174,7 @@ void dgraft_reads_take_index(struct requests *requests, const struct dgraft_acti
     for (struct dgraft_read *read = taken.first; read != NULL; read = read->next) {
         read->index = ready->index;
     }
-    join(&reads->indexed, taken);
+    append_reads(&reads->indexed, taken);
 }
 
 void dgraft_reads_note_progress(struct requests *requests)
@@ -217,7 +217,7 @@ void dgraft_reads_answer(struct requests *requests, dgraft_index applied)
     }
 }
 
-static void end_asked(struct requests *requests, enum dgraft_status status)
+static void end_stepped_reads(struct requests *requests, enum dgraft_status status)
 {
     end_reads(requests, &requests->reads.indexed, status, 0);
     while (requests->reads.groups_count > 0) {
@@ -228,14 +228,14 @@ static void end_asked(struct requests *requests, enum dgraft_status status)
 
 void dgraft_reads_drop(struct requests *requests)
 {
-    end_asked(requests, DGRAFT_STATUS_NOT_LEADER);
+    end_stepped_reads(requests, DGRAFT_STATUS_NOT_LEADER);
 }
 
 void dgraft_reads_close(struct requests *requests)
 {
-    take_in(requests);
+    take_in_reads(requests);
     end_reads(requests, &requests->reads.queue, DGRAFT_STATUS_CLOSED, 0);
-    end_asked(requests, DGRAFT_STATUS_CLOSED);
+    end_stepped_reads(requests, DGRAFT_STATUS_CLOSED);
 }
 
 uint32_t dgraft_reads_waiting(const struct requests *requests)

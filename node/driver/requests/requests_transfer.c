@@ -20,7 +20,7 @@ enum dgraft_status dgraft_transfer_submit(struct requests *requests, struct dgra
 }
 
 /* Returns a transfer requested since the last turn; NULL: none. */
-static struct dgraft_transfer *take_in(struct requests *requests)
+static struct dgraft_transfer *take_in_transfer(struct requests *requests)
 {
     if (!dgraft_inbox_has(requests, WAITING_TRANSFER)) {
         return NULL;
@@ -57,7 +57,7 @@ bool dgraft_transfer_next_event(struct requests *requests, struct dgraft_event *
 {
     const struct base *base = requests->base;
     struct pending_transfer *transfer = &requests->transfer;
-    struct dgraft_transfer *came = take_in(requests);
+    struct dgraft_transfer *came = take_in_transfer(requests);
     struct dgraft_core_status core;
     if (came == NULL && (transfer->asked == NULL || transfer->id != 0)) {
         return false;
@@ -92,7 +92,7 @@ void dgraft_transfer_take_outcome(struct requests *requests, const struct dgraft
 void dgraft_transfer_end(struct requests *requests)
 {
     if (requests->base->closing && requests->transfer.asked == NULL) {
-        requests->transfer.asked = take_in(requests);
+        requests->transfer.asked = take_in_transfer(requests);
     }
     if (requests->transfer.asked != NULL) {
         end_transfer(requests, DGRAFT_OUTCOME_UNKNOWN, 0);

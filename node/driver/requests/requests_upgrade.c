@@ -80,7 +80,7 @@ void dgraft_upgrades_refuse_all(struct requests *requests)
 }
 
 /* Puts an upgrade at the front of the proposals. The others begin again, because its entry may decide them. */
-static void approve(struct requests *requests, struct dgraft_proposal *proposal)
+static void approve_upgrade(struct requests *requests, struct dgraft_proposal *proposal)
 {
     struct proposal_queue *queue = &requests->proposals.queue;
     proposal->next = queue->first;
@@ -113,7 +113,7 @@ static bool decide_oldest(struct requests *requests, dgraft_index applied, uint3
 
     upgrades->asking = proposal->next;
     if (poll == VERSION_POLL_PASSED) {
-        approve(requests, proposal);
+        approve_upgrade(requests, proposal);
     } else {
         dgraft_proposals_end(requests, proposal, &reply);
     }
@@ -182,6 +182,6 @@ bool dgraft_upgrades_queue_first(struct requests *requests)
                                 proposal->made);
     dgraft_proposals_count(requests, 1);
     requests->proposals.total++;
-    approve(requests, proposal);
+    approve_upgrade(requests, proposal);
     return true;
 }
