@@ -57,8 +57,13 @@ void dgraft_requests_close(struct requests *requests)
 
 bool dgraft_requests_wait_for_step(const struct requests *requests)
 {
-    return atomic_load(&requests->inbox.waiting) != 0 || requests->proposals.queue.first != NULL ||
-           requests->reads.queue.first != NULL || requests->upgrades.asking != NULL || requests->upgrades.later != NULL;
+    if (atomic_load(&requests->inbox.waiting) != 0) {
+        return true;
+    }
+
+    const bool has_queued = requests->proposals.queue.first != NULL || requests->reads.queue.first != NULL;
+    const bool has_upgrades = requests->upgrades.asking != NULL || requests->upgrades.later != NULL;
+    return has_queued || has_upgrades;
 }
 
 bool dgraft_requests_have_operation(const struct requests *requests)
@@ -69,9 +74,14 @@ bool dgraft_requests_have_operation(const struct requests *requests)
 dgraft_time_ns dgraft_requests_wake_at(const struct requests *requests)
 {
     const struct pending_reads *reads = &requests->reads;
-    if (dgraft_inbox_waits(requests) || (reads->queue.first != NULL && reads->groups_count < reads->groups_max)) {
+    if (dgraft_inbox_waits(requests)) {
         return 0;
     }
+    if (reads->queue.first != NULL && reads->groups_count < reads->groups_max) {
+        return 0; /* these reads can be stepped, because a group is free */
+    }
+
+    /* Reads that have their index are given up at this time, unless the node makes progress. */
     return reads->indexed.first != NULL ? reads->give_up_at_ns : UINT64_MAX;
 }
 
@@ -89,7 +99,8 @@ const char *dgraft_requests_check(const struct requests *requests, dgraft_index 
     const struct log_cache *cache = &requests->log->cache;
     uint32_t waiting = requests->proposals.queue.count + forwarded + count_list(requests->upgrades.asking) +
                        count_list(requests->upgrades.later);
-    for (dgraft_index index = applied < cache->first ? cache->first : applied + 1; index < cache->end; index++) {
+    const dgraft_index first_unapplied = applied < cache->first ? cache->first : applied + 1; /* in the log cache */
+    for (dgraft_index index = first_unapplied; index < cache->end; index++) {
         const struct log_cache_slot *slot = dgraft_log_cache_at(cache, index);
         waiting += slot != NULL && slot->proposal != NULL;
     }

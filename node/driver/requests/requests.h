@@ -9,7 +9,8 @@
 #include "node/driver/send/sender.h"
 #include "node/state/sessions.h"
 
-/* How many proposals may be stepped as one event. */
+/* How many proposals may be stepped as one event. A larger group spreads the cost of a step over more of them, but
+ * needs larger arrays in each node. */
 #define PROPOSAL_GROUP_MAX 1024u
 
 /* A queue of proposals or reads, linked by their `next`. */
@@ -68,7 +69,7 @@ struct pending_proposals {
     dgraft_term term;                      /* at the last dgraft_proposals_refuse_stale */
     const struct dgraft_proposal *limited; /* may wait, and must get a log time up to `latest_ns`; NULL: none */
     uint64_t latest_ns;
-    struct proposal_queue overwritten; /* answered and overwritten, but their bytes are still being written */
+    struct proposal_queue overwritten; /* answered, but a write under way may still read their payloads */
 };
 
 struct pending_reads {
@@ -175,8 +176,9 @@ struct dgraft_proposal *dgraft_proposals_take_commands(struct requests *requests
 /* See dgraft_driver_propose_until. */
 enum dgraft_status dgraft_proposals_submit_until(struct requests *requests, struct dgraft_proposal *proposal,
                                                  uint64_t latest_ns);
-/* Refuses the waiting commands and ends of sessions if the term has changed since the last call: another leader may have
- * refused such a command, or used such a session. Also refuses a proposal that has waited beyond its `latest_ns`. */
+/* If the term has changed since the last call, refuses the waiting commands and the proposals that close sessions:
+ * another leader may have refused such a command, or used such a session. Also refuses a proposal that has waited
+ * beyond its `latest_ns`. */
 void dgraft_proposals_refuse_stale(struct requests *requests, dgraft_term term);
 /* Returns how many of the waiting proposals should be sent before the others are encoded. */
 uint32_t dgraft_proposals_ahead(const struct requests *requests);
@@ -196,7 +198,7 @@ void dgraft_proposals_release_written(struct requests *requests);
 /* Lets threads propose again after the turn has answered them. `unanswered` is how many proposals had no answer
  * before. */
 void dgraft_proposals_let_propose(const struct requests *requests, uint32_t unanswered);
-/* As dgraft_proposals_answers_many. */
+/* As dgraft_driver_answers_many. */
 bool dgraft_proposals_answers_many(const struct requests *requests);
 
 /* Only one thread at a time changes the number. */

@@ -13,8 +13,9 @@ void dgraft_proposals_release(struct requests *requests, const struct dgraft_pro
 /* Copies a payload into its record. */
 static void copy_payload(const struct dgraft_proposal *proposal, uint32_t payload_bytes, uint8_t *at)
 {
+    /* A record is padded with zeros to a multiple of 8. The payload then overwrites the start of that last word. */
     if (payload_bytes % 8 != 0) {
-        dgraft_put_u64(at + payload_bytes - payload_bytes % 8, 0); /* the padding */
+        dgraft_put_u64(at + payload_bytes - payload_bytes % 8, 0);
     }
     if (proposal->made_bytes > 0) {
         memcpy(at, proposal->made, proposal->made_bytes);
@@ -22,18 +23,23 @@ static void copy_payload(const struct dgraft_proposal *proposal, uint32_t payloa
     }
 
     for (size_t i = 0; i < piece_count(proposal); i++) {
-        if (proposal->pieces[i].iov_len > 0) {
+        if (proposal->pieces[i].iov_len > 0) { /* an empty piece may have no address */
             memcpy(at, proposal->pieces[i].iov_base, proposal->pieces[i].iov_len);
         }
         at += proposal->pieces[i].iov_len;
     }
 }
 
-/* `copy` holds the record if it is not in the record arena; its reference passes to the log cache. */
+/* Encodes one record, and adds it to the log cache. `copy` holds the record if it is not in the record arena; its
+ * reference passes to the log cache.
+ *
+ * A `whole` record includes its payload. Otherwise the program's pieces and the padding are left out, which spares
+ * copying a large payload. The slot's `gathered` then points to the proposal, whose pieces are written and sent from
+ * the program's memory, and released later. */
 static void encode_proposal(struct requests *requests, const struct dgraft_entry *entry,
                             struct dgraft_proposal *proposal, struct dgraft_buffer *copy, uint64_t log_time_ns)
 {
-    const bool command = entry->kind == DGRAFT_ENTRY_COMMAND;
+    const bool command = entry->kind == DGRAFT_ENTRY_COMMAND; /* a SESSION entry has no tag, and is in no session */
     const struct dgraft_record record = {.entry = *entry,
                                          .tag = command ? proposal->tag : 0,
                                          .flags = command && proposal->session != 0 ? DGRAFT_RECORD_IN_SESSION : 0,
@@ -51,7 +57,7 @@ static void encode_proposal(struct requests *requests, const struct dgraft_entry
     dgraft_record_encode_header(&record, at);
     at += DGRAFT_RECORD_HEADER_BYTES;
     if (!whole) {
-        memcpy(at, proposal->made, proposal->made_bytes);
+        memcpy(at, proposal->made, proposal->made_bytes); /* the session head, if the command has one */
         return;
     }
 
@@ -59,7 +65,9 @@ static void encode_proposal(struct requests *requests, const struct dgraft_entry
     dgraft_proposals_release(requests, proposal); /* the caller gets the payload back before the answer */
 }
 
-/* Encodes the first `count` proposals of the group, which are plain, and releases their payloads. */
+/* Encodes the first `count` proposals of the group, and releases their payloads. They are plain: small commands in one
+ * piece and in no session. For speed, it fills the record arena and the log cache directly, and updates their counts
+ * once. The space was reserved before the group was stepped. */
 static void encode_plain(struct requests *requests, const struct dgraft_action_write *write, uint32_t count,
                          uint64_t log_time_ns)
 {

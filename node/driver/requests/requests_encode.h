@@ -11,19 +11,22 @@ static inline size_t piece_count(const struct dgraft_proposal *proposal)
     return proposal->kind == DGRAFT_ENTRY_SESSION ? 0 : proposal->piece_count;
 }
 
-/* Returns whether a payload is copied into the record arena. */
+/* Returns whether a payload is copied into the record arena. That of a SESSION entry always is: the driver has made it,
+ * so there is nothing of the program's to read in place. */
 static inline bool is_small(const struct requests *requests, const struct dgraft_proposal *proposal, size_t bytes)
 {
     return bytes <= requests->base->options.small_bytes || proposal->kind == DGRAFT_ENTRY_SESSION;
 }
 
-/* Returns whether a larger payload is copied, too. It is read in place only if the program has set `released`, to learn
- * when its bytes are no longer needed. */
+/* Returns whether a larger payload is copied into a buffer of its own. It is read in place only if the program has set
+ * `released`, to learn when its bytes are no longer needed. */
 static inline bool is_copied(const struct requests *requests, const struct dgraft_proposal *proposal, size_t bytes)
 {
     return !is_small(requests, proposal, bytes) && proposal->released == NULL;
 }
 
+/* Returns how much of a record lies in the record arena. For a payload that is read in place, that is only the header
+ * and the session head that the driver has made. */
 static inline size_t arena_bytes_of(const struct requests *requests, const struct dgraft_proposal *proposal,
                                     size_t bytes)
 {

@@ -4,7 +4,7 @@
 
 /* How long reads wait for a node that neither applies entries nor receives a snapshot, in election timeouts. It may
  * have been isolated or removed after its leader told it the index, and never reach it. The client can then ask another
- * node. */
+ * node. A larger value outlasts more elections, but keeps the client of such a node waiting longer. */
 #define GIVE_UP_TIMEOUTS 10u
 
 static struct dgraft_read *pop_read(struct read_queue *queue)
@@ -54,6 +54,7 @@ static struct read_queue remove_group(struct requests *requests, struct read_gro
     return reads;
 }
 
+/* The core gives a READ an outcome only if it has failed. Unless the core is busy, the client should ask elsewhere. */
 void dgraft_reads_take_outcome(struct requests *requests, const struct dgraft_action_outcome *outcome)
 {
     struct read_group *group = find_group(requests, outcome->id);
@@ -94,10 +95,12 @@ static void round_ended(void *context, enum dgraft_status status, dgraft_node_id
     read->ready = NULL;
 }
 
+/* A leader confirms a read by a round of heartbeats [§6.4], so a read that nobody waits for starts one early. Under
+ * a lease it starts none, and the caller waits for the next heartbeat. */
 void dgraft_reads_begin_round(struct requests *requests)
 {
     struct dgraft_read *read = &requests->reads.for_round;
-    if (read->ready == NULL) {
+    if (read->ready == NULL) { /* otherwise the last such read is still under way */
         *read = (struct dgraft_read){.context = read, .ready = round_ended};
         read->ready = dgraft_reads_submit(requests, read) == DGRAFT_OK ? round_ended : NULL;
     }
@@ -136,7 +139,8 @@ bool dgraft_reads_next_event(struct requests *requests, struct dgraft_event *eve
     return true;
 }
 
-/* Returns whether a lease has expired: this thread may have been suspended since the core checked it. */
+/* Returns whether a lease has expired: this thread may have been suspended since the core checked it. `until_ns` is 0
+ * if the read relies on no lease. */
 static bool lease_has_expired(const struct requests *requests, dgraft_time_ns until_ns)
 {
     return until_ns != 0 && requests->base->options.clock(requests->base->options.clock_context) >= until_ns;
@@ -153,7 +157,8 @@ static void ask_again(struct requests *requests, struct read_queue reads)
     requests->reads.queue = reads;
 }
 
-/* A lease must last only until the index is known. Whatever is committed later was not done before the reads began. */
+/* A lease need only last until the index is known: an entry that is committed later was not complete when the reads
+ * began, so they may miss it. */
 void dgraft_reads_take_index(struct requests *requests, const struct dgraft_action_read_ready *ready)
 {
     struct pending_reads *reads = &requests->reads;
@@ -168,7 +173,7 @@ void dgraft_reads_take_index(struct requests *requests, const struct dgraft_acti
         return;
     }
     if (reads->indexed.first == NULL) {
-        dgraft_reads_note_progress(requests);
+        dgraft_reads_note_progress(requests); /* starts the timer; later reads must not extend it for earlier ones */
     }
 
     for (struct dgraft_read *read = taken.first; read != NULL; read = read->next) {
@@ -203,12 +208,14 @@ void dgraft_reads_answer(struct requests *requests, dgraft_index applied)
     }
 
     const dgraft_node_id leader = base->leads ? base->identity.node : leader_of(requests);
+
+    /* The time in the program's callbacks is measured. An upper layer, such as a replica, measures that itself. */
     const bool calls_program = base->calls.upper_layer.collect == NULL && reads->indexed.first->index <= applied;
     const dgraft_time_ns began_ns = calls_program ? dgraft_base_machine_clock_ns(base) : 0;
     while (reads->indexed.first != NULL && reads->indexed.first->index <= applied) {
         dgraft_base_call_ready(requests->base, pop_read(&reads->indexed), DGRAFT_OK, leader);
     }
-    if (calls_program) { /* a replica times its `look` itself */
+    if (calls_program) {
         dgraft_base_time_callback(requests->base, CALLBACK_LOOK, began_ns);
     }
 

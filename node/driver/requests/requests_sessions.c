@@ -10,6 +10,8 @@ enum dgraft_status dgraft_proposals_open_session(struct requests *requests, stru
     if (timeout_ns == 0 || timeout_ns > DGRAFT_SESSION_TIMEOUT_MAX_NS) {
         return DGRAFT_STATUS_MISUSE;
     }
+
+    /* The entry has no field for a token, so the token becomes the fraction of a second in the timeout. */
     if (proposal->session_token != 0) {
         entry.timeout_ns = dgraft_sessions_timeout_with_token(timeout_ns, proposal->session_token);
     }
@@ -35,7 +37,7 @@ enum dgraft_status dgraft_proposals_upgrade(struct requests *requests, struct dg
     const struct dgraft_session_entry entry = {.act = DGRAFT_SESSION_UPGRADE, .version = version};
     uint8_t made[DGRAFT_SESSION_BYTES];
     if (version < 2) {
-        return DGRAFT_STATUS_MISUSE;
+        return DGRAFT_STATUS_MISUSE; /* a cluster has version 1 without any upgrade */
     }
     dgraft_session_entry_encode(&entry, made);
     return dgraft_proposals_queue(requests, proposal, DGRAFT_ENTRY_SESSION, made);
@@ -53,7 +55,9 @@ static dgraft_index session_of(const struct dgraft_proposal *proposal)
     return closes ? entry.session : 0;
 }
 
-/* Returns true, and the answer, if a proposal must not be appended because of its token. */
+/* Returns true, and the answer, if a proposal must not be appended because of its token. A session's id is the index of
+ * the entry that opened it, so another cluster has the same ids. The token tells them apart, and only the leader checks
+ * it. */
 static bool refuse_token(struct requests *requests, const struct proposal_round *round,
                          const struct dgraft_proposal *proposal, struct dgraft_proposal_answer *reply)
 {
@@ -63,7 +67,7 @@ static bool refuse_token(struct requests *requests, const struct proposal_round 
         return true;
     }
     if (session <= round->applied) {
-        return false;
+        return false; /* the table knows the session, if it exists, and the token has passed */
     }
 
     struct dgraft_core_status core;
@@ -72,6 +76,7 @@ static bool refuse_token(struct requests *requests, const struct proposal_round 
         return false; /* no entry before this one can open the session, so this one will have no effect */
     }
 
+    /* An entry that is not applied yet may open the session, so the token cannot be checked yet. */
     reply->fate = DGRAFT_PROPOSAL_REFUSED;
     reply->reason = DGRAFT_OUTCOME_BUSY;
     return true;
@@ -85,9 +90,13 @@ bool dgraft_proposals_answer_from_session(struct requests *requests, const struc
     if (proposal->session_token != 0 && refuse_token(requests, round, proposal, reply)) {
         return true;
     }
-    if (proposal->kind != DGRAFT_ENTRY_COMMAND || proposal->session == 0 || proposal->session > round->applied) {
-        return false;
+    if (proposal->kind != DGRAFT_ENTRY_COMMAND || proposal->session == 0) {
+        return false; /* only a command in a session can be a retry */
     }
+    if (proposal->session > round->applied) {
+        return false; /* the entry that opens the session is not applied, so the table cannot tell */
+    }
+
     const enum session_verdict verdict = dgraft_sessions_look_at(round->sessions, round->applied, &head, &done);
     return dgraft_proposals_set_verdict(verdict, done, reply);
 }

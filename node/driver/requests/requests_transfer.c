@@ -8,10 +8,12 @@ enum dgraft_status dgraft_transfer_submit(struct requests *requests, struct dgra
     }
 
     struct inbox *inbox = dgraft_inbox_lock(requests);
-    enum dgraft_status status = inbox->closed         ? DGRAFT_STATUS_CLOSED
-                                : inbox->transferring ? DGRAFT_STATUS_BUSY
-                                                      : DGRAFT_OK;
-    if (status == DGRAFT_OK) {
+    enum dgraft_status status = DGRAFT_OK;
+    if (inbox->closed) {
+        status = DGRAFT_STATUS_CLOSED;
+    } else if (inbox->transferring) {
+        status = DGRAFT_STATUS_BUSY;
+    } else {
         inbox->transfer = transfer;
         inbox->transferring = true;
     }
@@ -45,7 +47,11 @@ static void end_transfer(struct requests *requests, enum dgraft_outcome how, dgr
  * over when it continues, long after the transfer has failed. And writes would stop for nothing. */
 static bool awaits_target(const struct pending_transfer *transfer, const struct dgraft_core_status *core)
 {
-    for (uint32_t i = 0; i < core->peer_count && core->role == DGRAFT_ROLE_LEADER && core->transfer_target == 0; i++) {
+    if (core->role != DGRAFT_ROLE_LEADER || core->transfer_target != 0) {
+        return false; /* there is nothing to wait for: the core decides at once */
+    }
+
+    for (uint32_t i = 0; i < core->peer_count; i++) {
         if (core->peers[i].id == transfer->asked->target) {
             return core->peers[i].voter && core->peers[i].answered_round <= transfer->round;
         }
@@ -60,7 +66,7 @@ bool dgraft_transfer_next_event(struct requests *requests, struct dgraft_event *
     struct dgraft_transfer *came = take_in_transfer(requests);
     struct dgraft_core_status core;
     if (came == NULL && (transfer->asked == NULL || transfer->id != 0)) {
-        return false;
+        return false; /* there is no transfer, or the core has it already */
     }
 
     dgraft_core_status(base->core, &core);
@@ -73,6 +79,8 @@ bool dgraft_transfer_next_event(struct requests *requests, struct dgraft_event *
         event->u.transfer = (struct dgraft_event_transfer){.id = transfer->id, .target = transfer->asked->target};
         return true;
     }
+
+    /* A new request starts a round of heartbeats at once. The target has an election timeout to answer one. */
     if (came != NULL) {
         dgraft_reads_begin_round(requests);
     } else if (base->now_ns - transfer->since_ns >= base->options.core.election_timeout_ns) {
@@ -88,7 +96,8 @@ void dgraft_transfer_take_outcome(struct requests *requests, const struct dgraft
     }
 }
 
-/* Ends a transfer because the node closes: it is unknown whether the target will lead. */
+/* Ends a transfer because the node closes or opens its storage again: it is unknown whether the target will lead. A
+ * request in the inbox can wait for the next turn, unless the node closes. */
 void dgraft_transfer_end(struct requests *requests)
 {
     if (requests->base->closing && requests->transfer.asked == NULL) {

@@ -9,6 +9,7 @@
 #include "requests_parts.h"
 #include "wire/posix/min_max.h"
 
+/* Returns the version that a proposal asks for; 0: it is no upgrade. */
 static uint32_t version_of(const struct dgraft_proposal *proposal)
 {
     return proposal->kind == DGRAFT_ENTRY_SESSION ? dgraft_sessions_upgrade_in(proposal->made, proposal->made_bytes)
@@ -24,6 +25,7 @@ static void append_to(struct dgraft_proposal **list, struct dgraft_proposal *pro
     *list = proposal;
 }
 
+/* An approval lasts for one turn. After that, a member may have changed since it answered. */
 bool dgraft_upgrades_must_wait(const struct requests *requests, const struct dgraft_proposal *proposal)
 {
     const struct pending_upgrades *upgrades = &requests->upgrades;
@@ -44,6 +46,9 @@ static void begin_asking(struct requests *requests)
     dgraft_core_status(requests->base->core, &core);
     upgrades->asking = upgrades->later;
     upgrades->later = NULL;
+
+    /* Only answers after the request count. It may have arrived after the turn began, so the clock is read again. A
+     * driver without a clock reads 0. */
     upgrades->since_ns = dgraft_base_clock_ns(requests->base);
     upgrades->since_ns = dgraft_max(upgrades->since_ns, requests->base->now_ns);
     upgrades->term = core.term;
@@ -52,7 +57,7 @@ static void begin_asking(struct requests *requests)
     dgraft_reads_begin_round(requests);
 }
 
-/* Returns all upgrades to the list of those for which nobody was asked yet, in their order. */
+/* Moves the upgrades that the members are being asked about back to the front of `later`, in their order. */
 static void stop_asking(struct pending_upgrades *upgrades)
 {
     struct dgraft_proposal **end = &upgrades->asking;
@@ -79,7 +84,8 @@ void dgraft_upgrades_refuse_all(struct requests *requests)
     }
 }
 
-/* Puts an upgrade at the front of the proposals. The others begin again, because its entry may decide them. */
+/* Puts an upgrade at the front of the proposals. The members are asked again for the others, which its entry may make
+ * unnecessary. */
 static void approve_upgrade(struct requests *requests, struct dgraft_proposal *proposal)
 {
     struct proposal_queue *queue = &requests->proposals.queue;
@@ -99,23 +105,28 @@ static bool decide_oldest(struct requests *requests, dgraft_index applied, uint3
 {
     struct pending_upgrades *upgrades = &requests->upgrades;
     struct dgraft_proposal *proposal = upgrades->asking;
-    struct dgraft_proposal_answer reply = {
-        .fate = DGRAFT_PROPOSAL_COMMITTED, .repeated = true, .leader = requests->base->identity.node};
-    enum version_poll poll = VERSION_POLL_OPEN;
-    if (version_of(proposal) > in_force) {
-        poll = dgraft_peers_poll_version(requests->peers, version_of(proposal), upgrades->since_ns, upgrades->round);
-        if (poll == VERSION_POLL_OPEN || applied < upgrades->last) {
-            return false;
-        }
-        reply = (struct dgraft_proposal_answer){
-            .fate = DGRAFT_PROPOSAL_REFUSED, .reason = DGRAFT_OUTCOME_INVALID, .leader = reply.leader};
+    const dgraft_node_id self = requests->base->identity.node;
+    if (version_of(proposal) <= in_force) { /* the cluster has this version already, so no entry is needed */
+        const struct dgraft_proposal_answer done = {
+            .fate = DGRAFT_PROPOSAL_COMMITTED, .repeated = true, .leader = self};
+        upgrades->asking = proposal->next;
+        dgraft_proposals_end(requests, proposal, &done);
+        return true;
+    }
+
+    const enum version_poll poll =
+        dgraft_peers_poll_version(requests->peers, version_of(proposal), upgrades->since_ns, upgrades->round);
+    if (poll == VERSION_POLL_OPEN || applied < upgrades->last) {
+        return false; /* answers are missing, or an entry that is not applied yet may be an earlier try */
     }
 
     upgrades->asking = proposal->next;
     if (poll == VERSION_POLL_PASSED) {
         approve_upgrade(requests, proposal);
     } else {
-        dgraft_proposals_end(requests, proposal, &reply);
+        const struct dgraft_proposal_answer refusal = {
+            .fate = DGRAFT_PROPOSAL_REFUSED, .reason = DGRAFT_OUTCOME_INVALID, .leader = self};
+        dgraft_proposals_end(requests, proposal, &refusal);
     }
     return true;
 }
@@ -129,7 +140,8 @@ void dgraft_upgrades_decide(struct requests *requests, dgraft_index applied, con
     }
 
     dgraft_core_status(requests->base->core, &core);
-    if (!requests->base->leads || (upgrades->asking != NULL && core.term != upgrades->term)) {
+    const bool asked_in_earlier_term = upgrades->asking != NULL && core.term != upgrades->term;
+    if (!requests->base->leads || asked_in_earlier_term) { /* another leader may have changed the members since */
         dgraft_upgrades_refuse_all(requests);
         return;
     }
@@ -170,7 +182,11 @@ bool dgraft_upgrades_queue_first(struct requests *requests)
 {
     struct dgraft_proposal *proposal = &requests->upgrades.first;
     const uint32_t version = requests->base->options.machine.first_version;
-    if (version < 2 || proposal->answered != NULL || !cluster_is_new(requests)) {
+    if (version < 2) {
+        return false; /* a cluster has version 1 without any entry */
+    }
+    const bool is_under_way = proposal->answered != NULL;
+    if (is_under_way || !cluster_is_new(requests)) {
         return false;
     }
 
