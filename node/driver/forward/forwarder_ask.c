@@ -7,7 +7,7 @@ void dgraft_forwarder_ask(struct forwarder *forwarder, dgraft_node_id id, const 
     const struct dgraft_transport *transport = forwarder->base->options.transport;
     struct dgraft_address to;
     if (!transport->ops->peer_address(transport, id, &to)) {
-        return;
+        return; /* to the asker, this is a lost request */
     }
     to.key = ~transport->keys[0]; /* makes the transport seal it as a client's */
 
@@ -29,6 +29,7 @@ void dgraft_forwarder_ask(struct forwarder *forwarder, dgraft_node_id id, const 
     (void)dgraft_sender_send_frame(forwarder->sender, &frame, (struct frame_options){.key = request->sequence});
 }
 
+/* Only an upper layer asks, and every one has `collect`. On other nodes the answer is an unexpected frame. */
 bool dgraft_forwarder_take_answer(struct forwarder *forwarder, const struct dgraft_client_answer *answer)
 {
     const struct driver_upper_layer *caller = &forwarder->base->calls.upper_layer;

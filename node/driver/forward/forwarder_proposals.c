@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 struct forwarded_proposal {
-    struct driver_command command; /* first */
+    struct driver_command command; /* first, so that answer_proposal can cast it to this struct */
     struct forwarder *forwarder;
     struct dgraft_proposal *proposal;
     struct forwarded_proposal *next_free;
@@ -38,14 +38,17 @@ static void take_proposal(struct forwarder *forwarder, struct dgraft_proposal *p
         bytes += proposal->pieces[i].iov_len;
     }
 
+    /* A forwarded command always gets a session head, which counts towards the size of its entry. */
     const bool too_large = DGRAFT_SESSION_BYTES + bytes > options->core.entry_bytes_max;
-    if (too_large || (proposals->free == NULL && proposals->count == options->proposals_max)) {
+    const bool all_in_use = proposals->free == NULL && proposals->count == options->proposals_max;
+    if (too_large || all_in_use) {
         const struct dgraft_proposal_answer refusal = {
             .fate = DGRAFT_PROPOSAL_REFUSED, .reason = too_large ? DGRAFT_OUTCOME_TOO_LARGE : DGRAFT_OUTCOME_BUSY};
         dgraft_proposals_end(forwarder->requests, proposal, &refusal);
         return;
     }
 
+    /* Used slots come first, so that the rest of the array stays out of resident memory. A fresh slot is all zero. */
     struct forwarded_proposal *forwarded =
         proposals->free != NULL ? proposals->free : &proposals->all[proposals->count++];
     proposals->free = forwarded->next_free;
