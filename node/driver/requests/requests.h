@@ -180,10 +180,21 @@ enum dgraft_status dgraft_proposals_submit_until(struct requests *requests, stru
  * another leader may have refused such a command, or used such a session. Also refuses a proposal that has waited
  * beyond its `latest_ns`. */
 void dgraft_proposals_refuse_stale(struct requests *requests, dgraft_term term);
+/* Lets threads propose again after the turn has answered them. `unanswered` is how many proposals had no answer
+ * before. */
+void dgraft_proposals_let_propose(const struct requests *requests, uint32_t unanswered);
+/* As dgraft_driver_answers_many. */
+bool dgraft_proposals_answers_many(const struct requests *requests);
+
+/* requests_group.c */
+
 /* Returns how many of the waiting proposals should be sent before the others are encoded. */
 uint32_t dgraft_proposals_ahead(const struct requests *requests);
 /* Returns the next PROPOSE, as far as the round allows, and subtracts from it. */
 bool dgraft_proposals_next_event(struct requests *requests, struct proposal_round *round, struct dgraft_event *event);
+
+/* requests_answers.c */
+
 /* Removes the entries after `keep` from the log cache, and answers their proposals. */
 void dgraft_proposals_overwrite_after(struct requests *requests, dgraft_index keep);
 /* The same for all entries. */
@@ -195,11 +206,6 @@ void dgraft_proposals_end(struct requests *requests, struct dgraft_proposal *pro
                           const struct dgraft_proposal_answer *reply);
 /* Returns the payloads of overwritten proposals to the program, after the write that read them has ended. */
 void dgraft_proposals_release_written(struct requests *requests);
-/* Lets threads propose again after the turn has answered them. `unanswered` is how many proposals had no answer
- * before. */
-void dgraft_proposals_let_propose(const struct requests *requests, uint32_t unanswered);
-/* As dgraft_driver_answers_many. */
-bool dgraft_proposals_answers_many(const struct requests *requests);
 
 /* Only one thread at a time changes the number. */
 static inline void dgraft_proposals_count(struct requests *requests, uint32_t more)
