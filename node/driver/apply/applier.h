@@ -181,7 +181,6 @@ enum dgraft_status dgraft_applier_note_log_end(struct applier *applier, dgraft_i
 void dgraft_applier_note_truncation(struct applier *applier, dgraft_index keep);
 /* Notes that entries have arrived from a leader. */
 void dgraft_applier_note_arrived(struct applier *applier, uint32_t count);
-void dgraft_applier_set_hook(struct applier *applier, apply_hook *hook, void *context);
 /* Makes applying pause before an entry that may take the last place in the session table, or ends that. */
 void dgraft_applier_keep_slot(struct applier *applier);
 void dgraft_applier_release_slot(struct applier *applier);
@@ -218,6 +217,10 @@ bool dgraft_applier_yields(struct applier *applier);
 /* Applies committed entries, and answers their proposals. `saving` is the state machine's handle of a snapshot that it
  * is writing; NULL: none. Unless the result is OK, `why` has the cause. */
 enum apply_result dgraft_applier_run(struct applier *applier, void *saving, struct dgraft_why *why);
+
+/* applier_batch.c */
+
+void dgraft_applier_set_hook(struct applier *applier, apply_hook *hook, void *context);
 /* Makes a state machine that is durable by itself store its position, if entries without a command have followed its
  * last batch. Returns false if it cannot store that now; `stall.why` then has the cause. */
 bool dgraft_applier_save_bookmark(struct applier *applier, struct dgraft_position position);

@@ -1,19 +1,14 @@
 /* Hands committed, locally durable entries to the state machine: from the log cache, or after a restart from
  * segments. */
-#include "applier.h"
-#include "wire/posix/min_max.h"
+#include "applier_parts.h"
 
 #include <assert.h>
 #include <string.h>
-
-#define XXH_INLINE_ALL /* answers are short: a call would cost more than their hash */
-#include <xxhash.h>
 
 /* Limits for one turn. A state machine may be slow: if there is a clock, the driver also stops after half of a
  * heartbeat interval, and then hands over fewer commands at once. */
 #define APPLY_PER_TURN      4096u
 #define APPLY_SCRATCH_BYTES (256u * 1024)
-#define SHARE_MIN_NS        (100 * NS_PER_US)
 
 /* How many records ahead to prefetch. */
 #define APPLY_AHEAD UINT64_C(16)
@@ -33,289 +28,6 @@ struct to_apply {
     void *proposal;
 };
 
-/* Answers the proposal of an applied entry, and releases a payload that was read in place. */
-static inline void answer_applied(struct applier *applier, dgraft_index index, struct dgraft_proposal_answer *reply)
-{
-    struct log_cache_slot *slot = dgraft_log_cache_at(&applier->log->cache, index);
-    if (slot == NULL || (slot->proposal == NULL && slot->gathered == NULL)) {
-        return;
-    }
-
-    reply->leader = applier->base->identity.node;
-    if (reply->position.index == 0) {
-        reply->position = (struct dgraft_position){slot->entry.index, slot->entry.term};
-    }
-
-    dgraft_proposals_answer_slot(applier->requests, slot, reply);
-    if (slot->gathered != NULL) {
-        dgraft_proposals_release(applier->requests, dgraft_log_cache_forget_payload(&applier->log->cache, slot));
-    }
-}
-
-static dgraft_time_ns turn_share_ns(const struct applier *applier)
-{
-    const dgraft_time_ns half = applier->base->options.core.heartbeat_interval_ns / 2;
-    return dgraft_max(half, SHARE_MIN_NS);
-}
-
-static void double_batch(struct applier *applier)
-{
-    applier->batch_max = dgraft_min32(2 * applier->batch_max, APPLY_BATCH_MAX);
-}
-
-/* A durable machine pays for a commit in each call, so only the time beyond twice that cost makes a call slow. The cost
- * is that of the quickest call, until it shows to be higher: with one command, or because half as many took as long. */
-static void adapt_durable_batch(struct applier *applier, size_t commands, dgraft_time_ns took_ns)
-{
-    struct apply_cost *cost = &applier->cost;
-    if (commands == 1 || took_ns < cost->fixed_ns || (cost->slow_ns != 0 && took_ns > cost->slow_ns / 4 * 3)) {
-        cost->fixed_ns = took_ns;
-    }
-    cost->slow_ns = took_ns > 2 * cost->fixed_ns + turn_share_ns(applier) ? took_ns : 0;
-    if (cost->slow_ns != 0) {
-        applier->batch_max = ((uint32_t)commands + 1) / 2;
-    } else if (commands >= applier->batch_max) {
-        double_batch(applier);
-    }
-}
-
-/* Adapts the number of commands per call to how long the state machine took: doubles it after a quick call, and halves
- * it after a slow one. */
-static void adapt_batch(struct applier *applier, size_t commands, dgraft_time_ns took_ns)
-{
-    const struct base *base = applier->base;
-    if (base->options.machine.apply_durably != NULL) {
-        adapt_durable_batch(applier, commands, took_ns);
-    } else if (took_ns > turn_share_ns(applier)) {
-        applier->batch_max = commands > 1 ? (uint32_t)commands / 2 : 1;
-    } else if (took_ns < turn_share_ns(applier) / 4 && applier->batch_max < APPLY_BATCH_MAX) {
-        double_batch(applier);
-    }
-    if (took_ns > base->options.core.election_timeout_ns / 2 && base->now_ns >= applier->warn_at_ns) {
-        applier->warn_at_ns = base->now_ns + APPLY_WARN_EVERY_NS;
-        dgraft_base_log(applier->base, DGRAFT_LOG_WARNING, "the state machine took %llu ms to apply %zu command%s",
-                        (unsigned long long)(took_ns / NS_PER_MS), commands, commands == 1 ? "" : "s");
-    }
-}
-
-void dgraft_applier_set_hook(struct applier *applier, apply_hook *hook, void *context)
-{
-    applier->hook = hook;
-    applier->hook_context = context;
-}
-
-/* Calls the state machine. Another thread may run brief turns meanwhile. Returns false if it has rolled back. */
-static bool run_machine(struct applier *applier, size_t commands, const struct dgraft_bookmark *bookmark)
-{
-    const struct dgraft_state_machine *machine = &applier->base->options.machine;
-    struct dgraft_bookmark stored = *bookmark;
-    if (bookmark->position.index > applier->stored.handed_to) {
-        applier->stored.handed_to = bookmark->position.index;
-    }
-    if (dgraft_forwarder_has_commands(applier->forwarder)) { /* a caller's commands end within `apply` */
-        dgraft_base_before_answer(applier->base);
-    }
-
-    const bool beside = dgraft_base_begin_apply(applier->base);
-    if (applier->stored.owes_empty_marker && commands > 0) {
-        applier->stored.owes_empty_marker = dgraft_initial_state_mark(applier->base->options.fs, applier->base->path,
-                                                                      INITIAL_STATE_EMPTY, NULL) != DGRAFT_OK;
-    }
-    if (applier->hook != NULL) {
-        applier->hook(applier->hook_context, applier->batch, commands,
-                      machine->apply_durably != NULL ? bookmark : NULL);
-    } else if (machine->apply_durably != NULL) {
-        machine->apply_durably(machine->context, applier->batch, commands, bookmark);
-    } else {
-        machine->apply(machine->context, applier->batch, commands);
-    }
-    if (beside) {
-        dgraft_base_end_apply(applier->base);
-        dgraft_applier_resume(applier);
-    }
-    if (machine->apply_durably != NULL) { /* the smallest command may have taken much of the disk */
-        dgraft_base_note_change(applier->base);
-    }
-
-    const bool rolled_back = machine->extension != NULL && machine->extension->rolled_back != NULL &&
-                             machine->extension->rolled_back(machine->context, &stored, &applier->unstored_batch.why);
-    if (!dgraft_applier_notice_loss(applier) && machine->apply_durably != NULL &&
-        !dgraft_applier_has_applied(applier, stored.position.index)) {
-        applier->bookmark = stored;
-    }
-    return !rolled_back;
-}
-
-static void count_bytes(struct applier *applier, size_t commands)
-{
-    uint64_t bytes = 0;
-    for (size_t i = 0; i < commands; i++) {
-        bytes += applier->batch[i].payload_bytes;
-    }
-    dgraft_counter_add(&applier->base->metrics.applied_bytes, bytes);
-}
-
-/* Returns how many of the commands count, unless the state is lost. A smaller batch may fit where this one has not. */
-static size_t hand_over(struct applier *applier, size_t commands)
-{
-    const struct dgraft_applied *newest = &applier->batch[commands - 1];
-    const struct dgraft_bookmark bookmark = dgraft_applier_bookmark_at(applier, newest->position, newest->log_time_ns);
-    const dgraft_time_ns began_ns = dgraft_base_machine_clock_ns(applier->base);
-    dgraft_applier_omit_repeated(applier, commands);
-    if (!run_machine(applier, commands, &bookmark)) {
-        size_t stored = 0;
-        while (stored + 1 < commands && dgraft_applier_has_applied(applier, applier->batch[stored].position.index)) {
-            stored++;
-        }
-        applier->batch_max = ((uint32_t)commands + 1) / 2;
-        return stored;
-    }
-
-    const dgraft_time_ns took_ns = dgraft_base_machine_clock_ns(applier->base) - began_ns;
-    const dgraft_time_ns ended_ns = began_ns + took_ns + dgraft_machine_waited_ns(&applier->base->options.machine);
-    dgraft_histogram_add(&applier->base->metrics.apply, took_ns, 1);
-    dgraft_metrics_time_callback(&applier->base->metrics, CALLBACK_APPLY, took_ns);
-    dgraft_metrics_note_applied(&applier->base->metrics, bookmark.position.index,
-                                dgraft_max(ended_ns, applier->base->now_ns));
-    count_bytes(applier, commands);
-    adapt_batch(applier, commands, took_ns);
-    return commands;
-}
-
-bool dgraft_applier_save_bookmark(struct applier *applier, struct dgraft_position position)
-{
-    const struct dgraft_bookmark bookmark =
-        dgraft_applier_bookmark_at(applier, position, applier->sessions.log_time_ns);
-    return applier->base->options.machine.apply_durably == NULL ||
-           dgraft_applier_has_applied(applier, position.index) || run_machine(applier, 0, &bookmark);
-}
-
-/* Returns the remembered answer to a command; NULL if the machine is durable by itself and remembers its own. */
-static const struct dgraft_remembered *remembered(const struct dgraft_applied *applied)
-{
-    static const struct dgraft_remembered nothing = {.size = 0};
-    return applied->session != 0 && applied->remembered == NULL ? &nothing : applied->remembered;
-}
-
-/* Returns the last applied entry, up to `last`, whose proposal waits for an answer; 0: no proposal waits. */
-static dgraft_index last_awaited(const struct applier *applier, dgraft_index last)
-{
-    for (; last > applier->applied; last--) {
-        const struct log_cache_slot *slot = dgraft_log_cache_at(&applier->log->cache, last);
-        if (slot != NULL && slot->proposal != NULL) {
-            return last;
-        }
-    }
-    return 0;
-}
-
-/* Answers the proposals of applied entries up to `last`, the last one that is awaited; `applied` advances with each.
- * None of them may be in a session, or be read in place. */
-static void answer_run(struct applier *applier, dgraft_index last)
-{
-    const struct log_cache *cache = &applier->log->cache;
-    struct dgraft_proposal_answer reply = {.fate = DGRAFT_PROPOSAL_COMMITTED, .leader = applier->base->identity.node};
-    uint64_t answered = last > applier->applied ? last - applier->applied : 0; /* counted once, for speed */
-
-    while (applier->applied < last) {
-        const dgraft_index index = ++applier->applied;
-        struct log_cache_slot *slot = dgraft_log_cache_at(cache, index);
-        if (slot != NULL && slot->proposal != NULL) {
-            reply.more = index < last;
-            reply.position = (struct dgraft_position){index, slot->entry.term};
-            struct dgraft_proposal *proposal = slot->proposal;
-            slot->proposal = NULL;
-            dgraft_proposals_answer_uncounted(applier->requests, proposal, &reply);
-        } else {
-            answered--;
-        }
-    }
-    dgraft_counter_add(&applier->base->metrics.proposals[DGRAFT_PROPOSAL_COMMITTED], answered);
-}
-
-/* An empty answer adds nothing to a checkpoint. */
-static uint64_t hash_answer(const struct dgraft_applied *applied)
-{
-    const struct dgraft_remembered *answer = applied->remembered;
-    return answer->size != 0 ? XXH3_64bits_withSeed(answer->bytes, answer->size, applied->position.index) : 0;
-}
-
-/* Remembers the answers to the commands of the batch that are in sessions, and ends those that were submitted here. */
-static void finish_in_sessions(struct applier *applier, size_t commands)
-{
-    struct dgraft_proposal_answer reply = {.fate = DGRAFT_PROPOSAL_COMMITTED, .leader = applier->forwarder->leader};
-    for (size_t i = 0; i < commands; i++) {
-        const struct dgraft_applied *applied = &applier->batch[i];
-        if (applied->remembered != NULL) {
-            const struct dgraft_session_head head = {applied->session, applied->sequence};
-            assert(applied->remembered->size <= DGRAFT_SESSION_ANSWER_BYTES_MAX);
-            dgraft_sessions_remember(&applier->sessions, &head, applied->remembered);
-            if (applied->position.index > applier->checkpoints.after) { /* a batch may span periods */
-                applier->checkpoints.results += hash_answer(applied);
-            }
-        }
-        if (applied->position.index <= applier->may_have_applied.index) {
-            dgraft_applier_omit_results(applier, applied->position.index);
-        }
-        if (applied->session != 0 && applier->awaiting[i] != NULL) {
-            reply.position = applied->position;
-            reply.remembered = remembered(applied);
-            reply.more = i + 1 < commands && applier->batch[i + 1].session != 0 && applier->awaiting[i + 1] != NULL;
-            dgraft_forwarder_finish(applier->forwarder, applier->awaiting[i], &reply);
-        }
-    }
-}
-
-/* After the state was lost in a batch: ends the commands whose callers have their results already. The others end when
- * they are applied again. */
-static void abandon_batch(struct applier *applier, size_t commands)
-{
-    struct dgraft_proposal_answer reply = {.fate = DGRAFT_PROPOSAL_COMMITTED, .leader = applier->forwarder->leader};
-    for (size_t i = 0; i < commands; i++) {
-        struct driver_command *command = applier->batch[i].session != 0 ? applier->awaiting[i] : NULL;
-        if (command != NULL && atomic_load(&command->state) == COMMAND_ENDED) {
-            reply.position = applier->batch[i].position;
-            reply.remembered = applier->batch[i].remembered;
-            dgraft_forwarder_finish(applier->forwarder, command, &reply);
-        }
-    }
-}
-
-/* Remembers the answers to the batch's commands in sessions, then answers the proposals up to `last`. */
-static void finish_batch(struct applier *applier, size_t commands, dgraft_index last)
-{
-    size_t next = 0;
-    atomic_store_explicit(&applier->machine_at, last, memory_order_release);
-    const bool in_sessions = applier->in_sessions;
-    applier->in_sessions = false;
-    if (in_sessions) {
-        finish_in_sessions(applier, commands);
-    }
-    if (applier->requests->proposals.unanswered == 0 && applier->log->cache.gathered == 0) {
-        applier->applied = last; /* no proposal waits */
-        return;
-    }
-
-    struct dgraft_proposal_answer reply = {.fate = DGRAFT_PROPOSAL_COMMITTED};
-    const dgraft_index awaited = last_awaited(applier, last);
-    if (!in_sessions && applier->log->cache.gathered == 0) {
-        answer_run(applier, awaited);
-        applier->applied = last;
-    }
-
-    while (applier->applied < last) {
-        applier->applied++;
-        reply.more = applier->applied < awaited;
-        reply.position.index = 0;
-        reply.remembered = NULL;
-        if (next < commands && applier->batch[next].position.index == applier->applied) {
-            reply.remembered = remembered(&applier->batch[next]);
-            next++;
-        }
-        answer_applied(applier, applier->applied, &reply);
-    }
-}
-
 static bool is_halted(const struct applier *applier)
 {
     return applier->state_lost || applier->unstored_batch.at_ns != 0;
@@ -324,14 +36,14 @@ static bool is_halted(const struct applier *applier)
 /* Hands a batch to the state machine. It has the commands among the entries up to `last`. */
 static void apply_batch(struct applier *applier, size_t commands, dgraft_index last)
 {
-    const size_t stored = commands > 0 ? hand_over(applier, commands) : 0;
+    const size_t stored = commands > 0 ? dgraft_applier_hand_over(applier, commands) : 0;
     if (is_halted(applier)) {
-        abandon_batch(applier, commands);
+        dgraft_applier_abandon_batch(applier, commands);
     } else if (stored == commands) {
-        finish_batch(applier, commands, last);
+        dgraft_applier_finish_batch(applier, commands, last);
     } else {
         dgraft_applier_keep_unstored_batch(applier, last);
-        finish_batch(applier, stored, applier->batch[stored].position.index - 1);
+        dgraft_applier_finish_batch(applier, stored, applier->batch[stored].position.index - 1);
     }
 }
 
@@ -359,7 +71,7 @@ static void apply_alone(struct applier *applier, const struct to_apply *entry)
     } else {
         dgraft_forwarder_note_filtered(applier->forwarder, &entry->head, &reply);
     }
-    answer_applied(applier, applier->applied, &reply);
+    dgraft_applier_answer_entry(applier, applier->applied, &reply);
 }
 
 /* Adds a command to the batch. */
@@ -728,7 +440,7 @@ enum apply_result dgraft_applier_run(struct applier *applier, void *saving, stru
         return APPLY_OK;
     }
 
-    const dgraft_time_ns until_ns = dgraft_base_clock_ns(applier->base) + turn_share_ns(applier);
+    const dgraft_time_ns until_ns = dgraft_base_clock_ns(applier->base) + dgraft_applier_turn_share_ns(applier);
     while (may_apply(applier, saving) && applier->applied - before < max &&
            dgraft_base_clock_ns(applier->base) < until_ns) {
         const struct log_cache_slot *slot = dgraft_log_cache_at(&applier->log->cache, applier->applied + 1);
