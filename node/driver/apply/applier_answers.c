@@ -31,7 +31,7 @@ void dgraft_applier_answer_entry(struct applier *applier, dgraft_index index, st
 }
 
 /* Returns the remembered answer to a command; NULL if the machine is durable by itself and remembers its own. */
-static const struct dgraft_remembered *remembered(const struct dgraft_applied *applied)
+static const struct dgraft_remembered *remembered_answer(const struct dgraft_applied *applied)
 {
     static const struct dgraft_remembered nothing = {.size = 0};
     return applied->session != 0 && applied->remembered == NULL ? &nothing : applied->remembered;
@@ -51,7 +51,7 @@ static dgraft_index last_awaited(const struct applier *applier, dgraft_index las
 
 /* Answers the proposals of applied entries up to `last`, the last one that is awaited; `applied` advances with each.
  * None of them may be in a session, or be read in place. */
-static void answer_run(struct applier *applier, dgraft_index last)
+static void answer_plain_entries(struct applier *applier, dgraft_index last)
 {
     const struct log_cache *cache = &applier->log->cache;
     struct dgraft_proposal_answer reply = {.fate = DGRAFT_PROPOSAL_COMMITTED, .leader = applier->base->identity.node};
@@ -99,7 +99,7 @@ static void finish_in_sessions(struct applier *applier, size_t commands)
         }
         if (applied->session != 0 && applier->awaiting[i] != NULL) {
             reply.position = applied->position;
-            reply.remembered = remembered(applied);
+            reply.remembered = remembered_answer(applied);
             reply.more = i + 1 < commands && applier->batch[i + 1].session != 0 && applier->awaiting[i + 1] != NULL;
             dgraft_forwarder_finish(applier->forwarder, applier->awaiting[i], &reply);
         }
@@ -136,7 +136,7 @@ void dgraft_applier_finish_batch(struct applier *applier, size_t commands, dgraf
     struct dgraft_proposal_answer reply = {.fate = DGRAFT_PROPOSAL_COMMITTED};
     const dgraft_index awaited = last_awaited(applier, last);
     if (!in_sessions && applier->log->cache.gathered == 0) {
-        answer_run(applier, awaited);
+        answer_plain_entries(applier, awaited);
         applier->applied = last;
     }
 
@@ -146,7 +146,7 @@ void dgraft_applier_finish_batch(struct applier *applier, size_t commands, dgraf
         reply.position.index = 0;
         reply.remembered = NULL;
         if (next < commands && applier->batch[next].position.index == applier->applied) {
-            reply.remembered = remembered(&applier->batch[next]);
+            reply.remembered = remembered_answer(&applier->batch[next]);
             next++;
         }
         answer_applied(applier, applier->applied, &reply);

@@ -65,8 +65,8 @@ static dgraft_index last_in_reach(struct applier *applier)
         return UINT64_MAX;
     }
     const bool durable = applier->base->options.machine.apply_durably != NULL;
-    const uint64_t min = durable ? (uint64_t)DURABLE_BATCHES * applier->batch_max : 0;
-    return applier->applied + dgraft_max(LAG_NS / cost_ns, min);
+    const uint64_t min_entries = durable ? (uint64_t)DURABLE_BATCHES * applier->batch_max : 0;
+    return applier->applied + dgraft_max(LAG_NS / cost_ns, min_entries);
 }
 
 /* Lets the log end at `limit`, and measures the next step from there, or from its end if it is longer already. */
@@ -107,8 +107,8 @@ uint32_t dgraft_applier_entries_to_take(struct applier *applier, const struct dg
 
     raise_limit(applier, in_reach);
     const dgraft_index last = dgraft_max(backpressure->limit, append->commit);
-    const uint64_t room = last > append->prev.index ? last - append->prev.index : 0;
-    if (room >= append->count || append->membership_count > 0) {
+    const uint64_t allowed = last > append->prev.index ? last - append->prev.index : 0;
+    if (allowed >= append->count || append->membership_count > 0) {
         return append->count;
     }
     if (base->now_ns >= backpressure->log_at_ns) {
@@ -118,5 +118,5 @@ uint32_t dgraft_applier_entries_to_take(struct applier *applier, const struct dg
             "the state machine has %llu entries to apply: this node takes new ones only as fast as it applies",
             (unsigned long long)(applier->apply_limit - applier->applied));
     }
-    return (uint32_t)room;
+    return (uint32_t)allowed;
 }

@@ -59,7 +59,7 @@ static bool run_machine(struct applier *applier, size_t commands, const struct d
         dgraft_base_before_answer(applier->base);
     }
 
-    const bool beside = dgraft_base_begin_apply(applier->base);
+    const bool is_unlocked = dgraft_base_begin_apply(applier->base);
     if (applier->stored.owes_empty_marker && commands > 0) {
         applier->stored.owes_empty_marker = dgraft_initial_state_mark(applier->base->options.fs, applier->base->path,
                                                                       INITIAL_STATE_EMPTY, NULL) != DGRAFT_OK;
@@ -72,7 +72,7 @@ static bool run_machine(struct applier *applier, size_t commands, const struct d
     } else {
         machine->apply(machine->context, applier->batch, commands);
     }
-    if (beside) {
+    if (is_unlocked) {
         dgraft_base_end_apply(applier->base);
         dgraft_applier_resume(applier);
     }

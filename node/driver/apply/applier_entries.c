@@ -28,7 +28,7 @@ struct to_apply {
     void *proposal;
 };
 
-static bool is_halted(const struct applier *applier)
+static bool machine_is_blocked(const struct applier *applier)
 {
     return applier->state_lost || applier->unstored_batch.at_ns != 0;
 }
@@ -37,7 +37,7 @@ static bool is_halted(const struct applier *applier)
 static void apply_batch(struct applier *applier, size_t commands, dgraft_index last)
 {
     const size_t stored = commands > 0 ? dgraft_applier_hand_over(applier, commands) : 0;
-    if (is_halted(applier)) {
+    if (machine_is_blocked(applier)) {
         dgraft_applier_abandon_batch(applier, commands);
     } else if (stored == commands) {
         dgraft_applier_finish_batch(applier, commands, last);
@@ -75,7 +75,7 @@ static void apply_alone(struct applier *applier, const struct to_apply *entry)
 }
 
 /* Adds a command to the batch. */
-static void batch_add(struct applier *applier, size_t *commands, const struct to_apply *entry)
+static void add_to_batch(struct applier *applier, size_t *commands, const struct to_apply *entry)
 {
     struct dgraft_applied *applied = &applier->batch[*commands];
     applied->position = entry->position; /* field by field: clearing the struct first costs as much as the rest */
@@ -114,7 +114,7 @@ struct apply_pass {
 
 /* Checks that the state machine has not applied another entry at this position. That shows here only if the entry was
  * damaged when the node started. */
-static bool is_the_machines(const struct applier *applier, struct apply_pass *pass, const struct to_apply *entry)
+static bool check_bookmark(const struct applier *applier, struct apply_pass *pass, const struct to_apply *entry)
 {
     if (dgraft_applier_bookmark_fits(applier, entry->position, dgraft_record_log_time_ns(entry->record))) {
         return true;
@@ -125,7 +125,7 @@ static bool is_the_machines(const struct applier *applier, struct apply_pass *pa
 }
 
 /* Checks that the state machine understands the commands that follow a SESSION entry. */
-static bool is_understood(const struct applier *applier, struct apply_pass *pass, const struct to_apply *entry)
+static bool check_version(const struct applier *applier, struct apply_pass *pass, const struct to_apply *entry)
 {
     const uint32_t version = dgraft_sessions_upgrade_in(entry->payload, entry->payload_bytes);
     if (dgraft_machine_understands(&applier->base->options.machine, version, pass->why)) {
@@ -135,7 +135,7 @@ static bool is_understood(const struct applier *applier, struct apply_pass *pass
     return false;
 }
 
-static bool holds_last_slot(const struct applier *applier)
+static bool keeps_last_session_slot(const struct applier *applier)
 {
     return applier->keeps_slot && applier->sessions.count == SESSIONS_MAX - 1 && !applier->base->closing;
 }
@@ -145,7 +145,7 @@ static bool flush_batch(struct applier *applier, struct apply_pass *pass, dgraft
 {
     apply_batch(applier, pass->commands, last);
     pass->commands = 0;
-    return !is_halted(applier);
+    return !machine_is_blocked(applier);
 }
 
 /* Notes a command of a session that the state machine had applied before the start. */
@@ -162,17 +162,18 @@ static void skip_command(struct applier *applier, const struct to_apply *entry)
 static bool take_entry(struct applier *applier, struct apply_pass *pass, const struct to_apply *entry)
 {
     const struct dgraft_position position = entry->position;
-    bool alone = false;
+    bool is_alone = false;
     const uint64_t log_time_ns = dgraft_record_log_time_ns(entry->record);
     if (position.index <= applier->unstored_batch.taken_to) { /* all else was done before its batch was rolled back */
         if (entry->kind == DGRAFT_ENTRY_COMMAND) {
-            batch_add(applier, &pass->commands, entry);
+            add_to_batch(applier, &pass->commands, entry);
         }
         return true;
     }
-    if ((entry->kind == DGRAFT_ENTRY_SESSION && (holds_last_slot(applier) || !is_understood(applier, pass, entry) ||
-                                                 !dgraft_sessions_reserve(&applier->sessions))) ||
-        !is_the_machines(applier, pass, entry)) {
+    if ((entry->kind == DGRAFT_ENTRY_SESSION &&
+         (keeps_last_session_slot(applier) || !check_version(applier, pass, entry) ||
+          !dgraft_sessions_reserve(&applier->sessions))) ||
+        !check_bookmark(applier, pass, entry)) {
         return false;
     }
     if (log_time_ns >= applier->checkpoints.period_end_ns) {
@@ -196,15 +197,15 @@ static bool take_entry(struct applier *applier, struct apply_pass *pass, const s
         return true;
     }
     case DGRAFT_ENTRY_SESSION:
-        alone = true;
+        is_alone = true;
         break;
     case DGRAFT_ENTRY_COMMAND:
-        alone =
+        is_alone =
             entry->head.session != 0 && dgraft_sessions_look(&applier->sessions, &entry->head, NULL) != SESSION_FRESH;
         break;
     }
 
-    if (alone) {
+    if (is_alone) {
         /* The earlier try may be in the batch, and must be remembered first. */
         if (!flush_batch(applier, pass, position.index - 1)) {
             return false;
@@ -216,7 +217,7 @@ static bool take_entry(struct applier *applier, struct apply_pass *pass, const s
         (void)dgraft_sessions_take(&applier->sessions, &entry->head, position, NULL);
     }
     if (!dgraft_applier_has_applied(applier, position.index)) {
-        batch_add(applier, &pass->commands, entry);
+        add_to_batch(applier, &pass->commands, entry);
     } else if (entry->head.session != 0) {
         skip_command(applier, entry);
     }
@@ -224,8 +225,8 @@ static bool take_entry(struct applier *applier, struct apply_pass *pass, const s
 }
 
 /* Describes a record that was checked when it was received or read. */
-static inline struct to_apply view_of(const struct dgraft_entry *entry, const uint8_t *record,
-                                      const struct log_cache_slot *slot)
+static inline struct to_apply view_record(const struct dgraft_entry *entry, const uint8_t *record,
+                                          const struct log_cache_slot *slot)
 {
     const uint8_t *payload = record + DGRAFT_RECORD_HEADER_BYTES;
     const uint32_t head_bytes =
@@ -264,7 +265,7 @@ static const uint8_t *gathered_payload(struct applier *applier, const struct log
 /* Gets the entry of a slot. Returns false if there is no memory. */
 static bool view_slot(struct applier *applier, const struct log_cache_slot *slot, struct to_apply *entry)
 {
-    *entry = view_of(&slot->entry, slot->record, slot);
+    *entry = view_record(&slot->entry, slot->record, slot);
     if (slot->gathered != NULL) {
         entry->payload = gathered_payload(applier, slot);
     }
@@ -292,17 +293,17 @@ __attribute__((always_inline)) static inline void prefetch(const struct log_cach
 }
 
 /* Adds the plain commands from `first` on to the batch, up to `last`. Returns how many. */
-static size_t take_plain(struct applier *applier, size_t commands, dgraft_index first, dgraft_index last)
+static size_t take_plain_commands(struct applier *applier, size_t commands, dgraft_index first, dgraft_index last)
 {
     const struct log_cache_slot *const slots = applier->log->cache.slots;
     const size_t mask = applier->log->cache.capacity - 1;
-    const dgraft_index room = first + (applier->batch_max - commands) - 1;
+    const dgraft_index last_that_fits = first + (applier->batch_max - commands) - 1;
     const uint64_t period_end_ns = applier->checkpoints.period_end_ns;
     const uint32_t version = dgraft_sessions_version(&applier->sessions);
     struct dgraft_applied *applied = &applier->batch[commands];
     dgraft_index index = first;
 
-    last = dgraft_min(last, room);
+    last = dgraft_min(last, last_that_fits);
     if (last >= applier->log->cache.end) {
         last = applier->log->cache.end - 1;
     }
@@ -332,7 +333,7 @@ static size_t take_plain(struct applier *applier, size_t commands, dgraft_index 
 static bool apply_from_cache(struct applier *applier, struct apply_pass *pass, dgraft_index last)
 {
     pass->commands = 0;
-    bool room = true;
+    bool is_taken = true;
     dgraft_index index = applier->applied + 1;
     while (index <= last && pass->commands < applier->batch_max) {
         const struct log_cache_slot *slot = dgraft_log_cache_at(&applier->log->cache, index);
@@ -341,7 +342,7 @@ static bool apply_from_cache(struct applier *applier, struct apply_pass *pass, d
             break;
         }
         if (is_plain(slot, applier->checkpoints.period_end_ns) && !dgraft_applier_has_applied(applier, index)) {
-            const size_t taken = take_plain(applier, pass->commands, index, last);
+            const size_t taken = take_plain_commands(applier, pass->commands, index, last);
             pass->commands += taken;
             index += taken;
             continue;
@@ -351,8 +352,8 @@ static bool apply_from_cache(struct applier *applier, struct apply_pass *pass, d
             break; /* the buffer holds one payload: it gets a batch of its own */
         }
         prefetch(applier->log->cache.slots, applier->log->cache.capacity - 1, index);
-        room = view_slot(applier, slot, &entry) && take_entry(applier, pass, &entry);
-        if (!room) {
+        is_taken = view_slot(applier, slot, &entry) && take_entry(applier, pass, &entry);
+        if (!is_taken) {
             break;
         }
         index++;
@@ -362,7 +363,7 @@ static bool apply_from_cache(struct applier *applier, struct apply_pass *pass, d
     }
 
     apply_batch(applier, pass->commands, index - 1);
-    return room;
+    return is_taken;
 }
 
 static bool apply_from_storage(struct applier *applier, struct apply_pass *pass, dgraft_index last)
@@ -401,7 +402,8 @@ static bool apply_from_storage(struct applier *applier, struct apply_pass *pass,
         assert(refusal == DGRAFT_ACCEPT); /* storage has checked it */
         (void)refusal;
         offset += dgraft_record_bytes(record.entry.payload_bytes);
-        const struct to_apply entry = view_of(&record.entry, bytes, dgraft_log_cache_at(&applier->log->cache, index));
+        const struct to_apply entry =
+            view_record(&record.entry, bytes, dgraft_log_cache_at(&applier->log->cache, index));
         is_taken = take_entry(applier, pass, &entry);
         if (!is_taken) {
             break;
@@ -417,7 +419,7 @@ static bool apply_from_storage(struct applier *applier, struct apply_pass *pass,
 static bool may_apply(const struct applier *applier, void *saving)
 {
     const struct base *base = applier->base;
-    return applier->applied < applier->apply_limit && !base->health.damage.reported && !is_halted(applier) &&
+    return applier->applied < applier->apply_limit && !base->health.damage.reported && !machine_is_blocked(applier) &&
            base->now_ns >= applier->retry_at_ns && !dgraft_machine_save_is_urgent(&base->options.machine, saving);
 }
 
@@ -444,9 +446,9 @@ enum apply_result dgraft_applier_run(struct applier *applier, void *saving, stru
     while (may_apply(applier, saving) && applier->applied - before < max &&
            dgraft_base_clock_ns(applier->base) < until_ns) {
         const struct log_cache_slot *slot = dgraft_log_cache_at(&applier->log->cache, applier->applied + 1);
-        const bool here = slot != NULL && slot->record != NULL;
-        if (!(here ? apply_from_cache(applier, &pass, applier->apply_limit)
-                   : apply_from_storage(applier, &pass, applier->apply_limit))) {
+        const bool is_cached = slot != NULL && slot->record != NULL;
+        if (!(is_cached ? apply_from_cache(applier, &pass, applier->apply_limit)
+                        : apply_from_storage(applier, &pass, applier->apply_limit))) {
             break;
         }
     }

@@ -20,35 +20,35 @@
 
 void dgraft_applier_keep_unstored_batch(struct applier *applier, dgraft_index last)
 {
-    struct unstored_batch *stall = &applier->unstored_batch;
-    stall->taken_to = dgraft_max(last, stall->taken_to);
-    stall->backoff_ns = stall->backoff_ns == 0 ? BACKOFF_MIN_NS : 2 * stall->backoff_ns;
-    stall->backoff_ns = dgraft_min(stall->backoff_ns, BACKOFF_MAX_NS);
-    stall->at_ns = applier->base->now_ns + stall->backoff_ns;
-    if (!stall->logged) {
-        stall->logged = true;
+    struct unstored_batch *unstored = &applier->unstored_batch;
+    unstored->taken_to = dgraft_max(last, unstored->taken_to);
+    unstored->backoff_ns = unstored->backoff_ns == 0 ? BACKOFF_MIN_NS : 2 * unstored->backoff_ns;
+    unstored->backoff_ns = dgraft_min(unstored->backoff_ns, BACKOFF_MAX_NS);
+    unstored->at_ns = applier->base->now_ns + unstored->backoff_ns;
+    if (!unstored->logged) {
+        unstored->logged = true;
         dgraft_forwarder_hold(applier->forwarder);
         dgraft_base_note_change(applier->base);
         dgraft_base_request_turn(applier->base);
         dgraft_base_log(applier->base, DGRAFT_LOG_ERROR,
                         "node %u cannot store its state, keeps it as it is, and tries again: %.400s",
-                        applier->base->identity.node, stall->why.text);
+                        applier->base->identity.node, unstored->why.text);
     }
 }
 
 void dgraft_applier_watch_unstored_batch(struct applier *applier)
 {
-    struct unstored_batch *stall = &applier->unstored_batch;
+    struct unstored_batch *unstored = &applier->unstored_batch;
     if (dgraft_applier_has_unstored_batch(applier)) {
-        if (applier->base->now_ns >= stall->at_ns) {
-            stall->at_ns = 0;
+        if (applier->base->now_ns >= unstored->at_ns) {
+            unstored->at_ns = 0;
         }
-    } else if (stall->logged) {
-        if (stall->taken_to != 0) {
+    } else if (unstored->logged) {
+        if (unstored->taken_to != 0) {
             dgraft_base_log(applier->base, DGRAFT_LOG_WARNING, "node %u stores its state again",
                             applier->base->identity.node);
         }
-        *stall = (struct unstored_batch){.taken_to = 0};
+        *unstored = (struct unstored_batch){.taken_to = 0};
         dgraft_forwarder_release(applier->forwarder);
         dgraft_base_note_change(applier->base);
     }
@@ -58,23 +58,23 @@ void dgraft_applier_watch_unstored_batch(struct applier *applier)
  * that has nothing to apply again, as while its log is repaired, must store, or it would never find its room. */
 bool dgraft_applier_pauses_storing(struct applier *applier, dgraft_node_id leader)
 {
-    struct unstored_batch *stall = &applier->unstored_batch;
+    struct unstored_batch *unstored = &applier->unstored_batch;
     const struct base *base = applier->base;
     if (!dgraft_applier_has_unstored_batch(applier) || applier->apply_limit <= applier->applied) {
         return false;
     }
-    if (leader != stall->leader) {
-        stall->leader = leader;
-        stall->since_ns = stall->ask_at_ns = base->now_ns;
+    if (leader != unstored->leader) {
+        unstored->leader = leader;
+        unstored->since_ns = unstored->ask_at_ns = base->now_ns;
     }
 
     const struct peer_consent *answer = &applier->peers->of[leader].pause_answer;
-    const bool answered = answer->at_ns > stall->since_ns;
-    const dgraft_time_ns silent_ns = base->now_ns - (answered ? answer->at_ns : stall->since_ns);
+    const bool answered = answer->at_ns > unstored->since_ns;
+    const dgraft_time_ns silent_ns = base->now_ns - (answered ? answer->at_ns : unstored->since_ns);
     const bool is_silent = silent_ns > base->options.core.election_timeout_ns;
-    if (base->now_ns >= stall->ask_at_ns) {
+    if (base->now_ns >= unstored->ask_at_ns) {
         const dgraft_time_ns backoff_ns = dgraft_min(silent_ns / 4, ASK_EVERY_MAX_NS);
-        stall->ask_at_ns = base->now_ns + (is_silent ? backoff_ns : base->options.core.heartbeat_interval_ns / 2);
+        unstored->ask_at_ns = base->now_ns + (is_silent ? backoff_ns : base->options.core.heartbeat_interval_ns / 2);
         dgraft_peers_send_consent(applier->peers, leader, (struct dgraft_consent){.kind = DGRAFT_CONSENT_PAUSE_ASKED});
     }
     return !is_silent && !(answered && answer->consent.kind == DGRAFT_CONSENT_PAUSE_REFUSED);

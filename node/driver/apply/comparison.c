@@ -34,7 +34,7 @@ void dgraft_comparison_add_own(struct comparison *comparison, const struct dgraf
 }
 
 /* In an idle cluster, a rebuilt state ends at a checkpoint that was already judged. */
-static void judge_again(struct compared_member *member, dgraft_index last)
+static void allow_judging_again(struct compared_member *member, dgraft_index last)
 {
     if (last != 0 && member->judged[ASPECT_STATES] >= last) {
         member->judged[ASPECT_STATES] = last - 1;
@@ -46,14 +46,14 @@ static void drop_digests(struct compared_member *member)
     for (uint32_t i = 0; i < CHECKPOINTS_KEPT; i++) {
         member->checkpoints[i].has_digest = false;
     }
-    judge_again(member, member->checkpoints[0].last);
+    allow_judging_again(member, member->checkpoints[0].last);
     member->equal_state_at = 0;
 }
 
 void dgraft_comparison_drop_own(struct comparison *comparison)
 {
     for (uint32_t i = 0; i < DGRAFT_MEMBERS_MAX; i++) {
-        judge_again(&comparison->others[i], comparison->own.checkpoints[0].last);
+        allow_judging_again(&comparison->others[i], comparison->own.checkpoints[0].last);
         comparison->others[i].equal_state_at = 0;
     }
     comparison->own = (struct compared_member){.id = 0};
