@@ -12,7 +12,8 @@
 #include "node/driver/jobs/jobs.h"
 #include "node/state/snapshot_loader.h"
 
-/* The most commands that the state machine gets at once. */
+/* The most commands that the state machine gets at once. A larger batch would spread the cost of a call further, but
+ * its first command would wait longer for its answer, and the arrays in struct applier would grow. */
 #define APPLY_BATCH_MAX 256u
 
 /* How fast the state machine applies (applier_backpressure.c). */
@@ -175,7 +176,8 @@ bool dgraft_applier_open(struct applier *applier, struct forwarder *forwarder);
 void dgraft_applier_reset(struct applier *applier);
 void dgraft_applier_close(struct applier *applier);
 void dgraft_applier_take_apply(struct applier *applier, const struct dgraft_action_apply *apply);
-/* Has a state kept and rebuilt if it is ahead of a log that ends at `keep` (struct dgraft_machine_ahead). */
+/* If the stored state has commands after `keep`, where the log ends, makes the program preserve that state, and begins
+ * a rebuild (struct dgraft_machine_ahead). */
 enum dgraft_status dgraft_applier_note_log_end(struct applier *applier, dgraft_index keep, struct dgraft_why *why);
 /* The same before the entries after `keep` are removed from the log. A failure is fatal. */
 void dgraft_applier_note_truncation(struct applier *applier, dgraft_index keep);
@@ -207,6 +209,8 @@ void dgraft_applier_clear(struct applier *applier);
 /* The node's two parts of that: the position and the sessions; and the members and the version. */
 void dgraft_applier_rewind(struct applier *applier);
 void dgraft_applier_forget_cluster(struct applier *applier);
+/* Call it after a new list of members was applied. Records the `known` nodes that are not in it as removed. */
+void dgraft_applier_note_removed(struct applier *applier, dgraft_node_set known);
 dgraft_time_ns dgraft_applier_wake_at(const struct applier *applier);
 const char *dgraft_applier_check(const struct applier *applier, const struct dgraft_core_status *core);
 
@@ -222,7 +226,7 @@ enum apply_result dgraft_applier_run(struct applier *applier, void *saving, stru
 
 void dgraft_applier_set_hook(struct applier *applier, apply_hook *hook, void *context);
 /* Makes a state machine that is durable by itself store its position, if entries without a command have followed its
- * last batch. Returns false if it cannot store that now; `stall.why` then has the cause. */
+ * last batch. Returns false if it cannot store that now; `unstored_batch.why` then has the cause. */
 bool dgraft_applier_save_bookmark(struct applier *applier, struct dgraft_position position);
 
 /* applier_events.c */
@@ -245,7 +249,7 @@ static inline bool dgraft_applier_has_unstored_batch(const struct applier *appli
 
 /* Notes that the entries up to `last` were taken, and are to be applied again later. */
 void dgraft_applier_keep_unstored_batch(struct applier *applier, dgraft_index last);
-/* Ends the stall if those entries are applied, or the state was replaced. */
+/* Ends the pause when it is over, and forgets the batch once its entries are applied or the state was replaced. */
 void dgraft_applier_watch_unstored_batch(struct applier *applier);
 /* Call it for each APPEND and SNAPSHOT_CHUNK of a leader. Returns whether their contents are to be dropped. */
 bool dgraft_applier_pauses_storing(struct applier *applier, dgraft_node_id leader);
@@ -266,7 +270,7 @@ void dgraft_applier_watch_loss(struct applier *applier);
 /* Notes that the state was replaced by one at `applied`, or that an attempt at that has failed. */
 void dgraft_applier_note_replaced(struct applier *applier);
 void dgraft_applier_note_not_replaced(struct applier *applier, const char *cause);
-/* Takes the state for lost, although the state machine does not say so. */
+/* Treats the state as lost, although the state machine does not say so. */
 void dgraft_applier_report_loss(struct applier *applier, const char *cause);
 /* Reads a further part of the log after `after`. Returns true when all of it is known to be intact. */
 bool dgraft_applier_check_log(struct applier *applier, dgraft_index after);
@@ -364,8 +368,5 @@ dgraft_time_ns dgraft_applier_called_at_ns(const struct applier *applier);
 void dgraft_applier_note_progress(struct applier *applier);
 /* Returns whether this node should not take over from a leader that asks it to, because its machine is slow. */
 bool dgraft_applier_refuses_to_lead(const struct applier *applier);
-
-/* Called after other members were applied: notes those of the `known` nodes that are not among them as removed. */
-void dgraft_applier_note_removed(struct applier *applier, dgraft_node_set known);
 
 #endif

@@ -1,4 +1,9 @@
-/* Follows a batch that the state machine has applied: remembers the answers for retries, and answers the clients. */
+/* Finishes a batch that the state machine has applied: remembers its answers for retries, advances `applied`, and
+ * answers the clients. They wait in two places:
+ *   - A proposal waits in the slot of its entry, on the node that appended it as the leader. If its payload is
+ *     gathered, the log reads that from the proposal's own memory, which is released with the answer.
+ *   - A command of a session waits in the forwarder of the node on which it was submitted (`awaiting`).
+ * `more` in an answer says that another follows at once, so that the receiver can wake its threads together. */
 #include "applier_parts.h"
 
 #include <assert.h>
@@ -6,16 +11,16 @@
 #define XXH_INLINE_ALL /* answers are short: a call would cost more than their hash */
 #include <xxhash.h>
 
-/* Answers the proposal of an applied entry, and releases a payload that was read in place. */
+/* Answers the proposal of an applied entry, and releases its gathered payload. */
 static inline void answer_applied(struct applier *applier, dgraft_index index, struct dgraft_proposal_answer *reply)
 {
     struct log_cache_slot *slot = dgraft_log_cache_at(&applier->log->cache, index);
     if (slot == NULL || (slot->proposal == NULL && slot->gathered == NULL)) {
-        return;
+        return; /* nothing waits for this entry here, as on a follower or after a restart */
     }
 
     reply->leader = applier->base->identity.node;
-    if (reply->position.index == 0) {
+    if (reply->position.index == 0) { /* otherwise this is a retry, and has the position of its first try */
         reply->position = (struct dgraft_position){slot->entry.index, slot->entry.term};
     }
 
@@ -30,7 +35,8 @@ void dgraft_applier_answer_entry(struct applier *applier, dgraft_index index, st
     answer_applied(applier, index, reply);
 }
 
-/* Returns the remembered answer to a command; NULL if the machine is durable by itself and remembers its own. */
+/* Returns the answer that a command's client gets; NULL outside of a session. Within one there always is an answer: an
+ * empty one if the machine is durable by itself and remembers its own. */
 static const struct dgraft_remembered *remembered_answer(const struct dgraft_applied *applied)
 {
     static const struct dgraft_remembered nothing = {.size = 0};
@@ -50,12 +56,12 @@ static dgraft_index last_awaited(const struct applier *applier, dgraft_index las
 }
 
 /* Answers the proposals of applied entries up to `last`, the last one that is awaited; `applied` advances with each.
- * None of them may be in a session, or be read in place. */
+ * This is a quicker form of answer_applied, for entries that are neither in a session nor gathered. */
 static void answer_plain_entries(struct applier *applier, dgraft_index last)
 {
     const struct log_cache *cache = &applier->log->cache;
     struct dgraft_proposal_answer reply = {.fate = DGRAFT_PROPOSAL_COMMITTED, .leader = applier->base->identity.node};
-    uint64_t answered = last > applier->applied ? last - applier->applied : 0; /* counted once, for speed */
+    uint64_t answered = last > applier->applied ? last - applier->applied : 0; /* added to the metric at once */
 
     while (applier->applied < last) {
         const dgraft_index index = ++applier->applied;
@@ -67,13 +73,14 @@ static void answer_plain_entries(struct applier *applier, dgraft_index last)
             slot->proposal = NULL;
             dgraft_proposals_answer_uncounted(applier->requests, proposal, &reply);
         } else {
-            answered--;
+            answered--; /* an entry without a proposal, such as a no-op */
         }
     }
     dgraft_counter_add(&applier->base->metrics.proposals[DGRAFT_PROPOSAL_COMMITTED], answered);
 }
 
-/* An empty answer adds nothing to a checkpoint. */
+/* Returns what an answer adds to the checksum that members compare. The seed ties it to its entry. An empty answer
+ * adds nothing, or a member whose machine remembers no answers would seem to differ. */
 static uint64_t hash_answer(const struct dgraft_applied *applied)
 {
     const struct dgraft_remembered *answer = applied->remembered;
@@ -86,17 +93,24 @@ static void finish_in_sessions(struct applier *applier, size_t commands)
     struct dgraft_proposal_answer reply = {.fate = DGRAFT_PROPOSAL_COMMITTED, .leader = applier->forwarder->leader};
     for (size_t i = 0; i < commands; i++) {
         const struct dgraft_applied *applied = &applier->batch[i];
-        if (applied->remembered != NULL) {
+        if (applied->remembered != NULL) { /* it is in a session, and the machine writes answers */
             const struct dgraft_session_head head = {applied->session, applied->sequence};
             assert(applied->remembered->size <= DGRAFT_SESSION_ANSWER_BYTES_MAX);
             dgraft_sessions_remember(&applier->sessions, &head, applied->remembered);
-            if (applied->position.index > applier->checkpoints.after) { /* a batch may span periods */
+
+            /* A batch may span periods of checkpoints, and only the last one's answers are summed. */
+            if (applied->position.index > applier->checkpoints.after) {
                 applier->checkpoints.results += hash_answer(applied);
             }
         }
+
+        /* The stored state may have had this command before the start. Its answer may then differ from other members'
+         * without any fault. */
         if (applied->position.index <= applier->may_have_applied.index) {
             dgraft_applier_omit_results(applier, applied->position.index);
         }
+
+        /* `awaiting` is set only for commands of sessions. */
         if (applied->session != 0 && applier->awaiting[i] != NULL) {
             reply.position = applied->position;
             reply.remembered = remembered_answer(applied);
@@ -106,6 +120,8 @@ static void finish_in_sessions(struct applier *applier, size_t commands)
     }
 }
 
+/* The state was lost during the batch. A command whose client already has its result from `apply` ends now; the others
+ * end when they are applied again. */
 void dgraft_applier_abandon_batch(struct applier *applier, size_t commands)
 {
     struct dgraft_proposal_answer reply = {.fate = DGRAFT_PROPOSAL_COMMITTED, .leader = applier->forwarder->leader};
@@ -121,7 +137,6 @@ void dgraft_applier_abandon_batch(struct applier *applier, size_t commands)
 
 void dgraft_applier_finish_batch(struct applier *applier, size_t commands, dgraft_index last)
 {
-    size_t next = 0;
     atomic_store_explicit(&applier->machine_at, last, memory_order_release);
     const bool in_sessions = applier->in_sessions;
     applier->in_sessions = false;
@@ -129,7 +144,7 @@ void dgraft_applier_finish_batch(struct applier *applier, size_t commands, dgraf
         finish_in_sessions(applier, commands);
     }
     if (applier->requests->proposals.unanswered == 0 && applier->log->cache.gathered == 0) {
-        applier->applied = last; /* no proposal waits */
+        applier->applied = last; /* no proposal waits for its answer or its payload, as usual on a follower */
         return;
     }
 
@@ -138,8 +153,11 @@ void dgraft_applier_finish_batch(struct applier *applier, size_t commands, dgraf
     if (!in_sessions && applier->log->cache.gathered == 0) {
         answer_plain_entries(applier, awaited);
         applier->applied = last;
+        return;
     }
 
+    /* Entries without a command are not in the batch, so `next` advances only at those that are. */
+    size_t next = 0;
     while (applier->applied < last) {
         applier->applied++;
         reply.more = applier->applied < awaited;

@@ -1,14 +1,17 @@
 /* The functions that the files on the path of a committed command share. applier_entries.c collects commands in a
- * batch, applier_batch.c gives that to the state machine, and applier_answers.c answers the clients. The files call each
- * other once for a batch, so that each loop over its commands can be compiled as a whole. */
+ * batch, applier_batch.c gives that to the state machine, and applier_answers.c answers the clients. No call between
+ * them is made for an ordinary command, only for a whole batch, so the loops over commands are inlined. */
 #ifndef DGRAFT_NODE_APPLIER_PARTS_H
 #define DGRAFT_NODE_APPLIER_PARTS_H
 
 #include "applier.h"
 #include "wire/posix/min_max.h"
 
+/* Leaves time to apply something, however short the heartbeat interval is. */
 #define SHARE_MIN_NS (100 * NS_PER_US)
 
+/* Returns how long one turn may apply: half of a heartbeat interval, so that a slow state machine does not keep the
+ * loop from sending heartbeats. */
 static inline dgraft_time_ns dgraft_applier_turn_share_ns(const struct applier *applier)
 {
     const dgraft_time_ns half = applier->base->options.core.heartbeat_interval_ns / 2;
@@ -17,7 +20,8 @@ static inline dgraft_time_ns dgraft_applier_turn_share_ns(const struct applier *
 
 /* applier_batch.c */
 
-/* Returns how many of the commands count, unless the state is lost. */
+/* Gives the batch to the state machine. Returns how many of its commands took effect: all, unless the machine has
+ * rolled back. The number means nothing if the state is lost. */
 size_t dgraft_applier_hand_over(struct applier *applier, size_t commands);
 
 /* applier_answers.c */

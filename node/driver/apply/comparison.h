@@ -4,7 +4,8 @@
 
 #include <dgraft/driver.h>
 
-/* Members are compared while they are fewer checkpoints apart than this. */
+/* Members are compared while they are fewer checkpoints apart than this, which is about as many seconds under load.
+ * More would cover a longer lag, but each judgement goes through them all. */
 #define CHECKPOINTS_KEPT 16u
 
 /* In a report, `first` has this value if the sender knows that it has diverged. No checkpoint begins there, so all
