@@ -1,10 +1,12 @@
-/* Keeps the ring of events in step with the applied entries (applier.h). Whatever passes an entry without a reliable
- * call of `apply` must raise the oldest valid cursor, or a consumer would miss events without a gap. */
+/* Keeps the ring of events in step with the applied entries (applier.h). `apply` publishes a command's events into the
+ * ring, which is NULL if the program has no feed. If an entry is passed without a reliable call of `apply`, the oldest
+ * valid cursor must rise, or a consumer would miss events without being told of a gap. */
 #include "applier.h"
 #include "node/state/feed_ring.h"
 #include "wire/posix/min_max.h"
 
-/* A snapshot, a rebuild or the cache of sessions has moved `applied`, so none of them needs a rule of its own. */
+/* Empties the ring if it does not end at `applied`: a snapshot, a rebuild or the cache of sessions has moved that. It
+ * is also emptied for as long as the state has diverged, and once after that, because its events may be wrong. */
 void dgraft_applier_check_events(struct applier *applier)
 {
     struct dgraft_feed_ring *ring = applier->base->options.machine.feed;
@@ -18,11 +20,15 @@ void dgraft_applier_begin_events(struct applier *applier)
 {
     struct dgraft_feed_ring *ring = applier->base->options.machine.feed;
     dgraft_applier_check_events(applier);
+
+    /* The commands up to a stored state's bookmark are skipped, so they publish nothing. */
     if (ring != NULL && dgraft_applier_machine_ahead(applier)) {
         dgraft_feed_ring_omit(ring, applier->bookmark.position.index);
     }
 }
 
+/* A stored state may have later commands than its bookmark says. Applied a second time, they may publish other events
+ * than on the other members. */
 void dgraft_applier_omit_repeated(struct applier *applier, size_t commands)
 {
     struct dgraft_feed_ring *ring = applier->base->options.machine.feed;
@@ -48,7 +54,7 @@ void dgraft_applier_end_events(struct applier *applier)
                         DGRAFT_FEED_COMMAND_BYTES_MAX);
         ring->too_large = 0;
     }
-    if (applier->applied >= ring->through) { /* otherwise the state was lost */
+    if (applier->applied >= ring->through) { /* otherwise the state was lost, and the check below empties the ring */
         dgraft_feed_ring_settle(ring, applier->applied);
     }
     dgraft_applier_check_events(applier);

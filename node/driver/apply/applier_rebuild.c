@@ -1,21 +1,24 @@
-/* Follows a state that the program has reported as lost, until it is rebuilt. The core does not notice: the node goes on
- * voting and storing. To the other modules it looks like one that has just started, and has applied nothing yet.
+/* Follows a state that the program has reported as lost, until it is rebuilt. The core does not notice: the node goes
+ * on voting and storing. To the other modules it looks like one that has just started, and has applied nothing yet.
  *
  *     NONE -> REPORTED -> WAITS -> REPLAYS -> NONE         snapshotter_rebuild.c replaces the state, or a leader's
  *                 ^-------------------'                    snapshot does */
 #include "applier.h"
 #include "wire/posix/min_max.h"
 
+/* The first attempt is made at once. The pauses before further ones double between these limits: a brief fault should
+ * cost little time, and a lasting one should not keep the disk busy with loading snapshots. */
 #define BACKOFF_MIN_NS (250 * NS_PER_MS)
 #define BACKOFF_MAX_NS (30 * NS_PER_S)
 
-/* If the state had no room, which may be made at any time. */
+/* The longest pause if the state lacked disk space. An operator who frees some should soon see the effect. */
 #define BACKOFF_FULL_NS (2 * NS_PER_S)
 
-/* A state that has lasted this long is rebuilt at once when it is lost again. */
+/* A state that has lasted this long is rebuilt at once when it is lost again. An earlier loss probably has the same
+ * cause as the last one, so the pauses go on growing. */
 #define QUIET_NS (2 * BACKOFF_MAX_NS)
 
-/* How much of the log one turn checks. */
+/* How much of the log one turn checks. More would end the check in fewer turns, but messages would wait longer. */
 #define CHECK_BYTES ((size_t)1024 * 1024)
 
 static bool reports_loss(struct applier *applier)
@@ -51,7 +54,9 @@ uint32_t dgraft_applier_known_version(const struct applier *applier)
     return dgraft_max32(version, applier->rebuild.version);
 }
 
-/* A state counts as rebuilt only beyond the entries at which it was lost, because they may fail again. And reads may
+/* Forgets what was applied, and sets the time of the next attempt.
+ *
+ * A state counts as rebuilt only beyond the entries at which it was lost, because they may fail again. And reads may
  * have seen all up to its bookmark, which after a start is ahead of the entries that the core has handed out. */
 static void await_attempt(struct applier *applier)
 {
@@ -67,7 +72,8 @@ static void await_attempt(struct applier *applier)
         rebuild->backoff_ns = BACKOFF_FULL_NS;
     }
 
-    rebuild->at_ns = applier->base->now_ns + 1 + rebuild->backoff_ns; /* a turn for handing over comes first */
+    /* The extra nanosecond puts even the first attempt into a later turn, so that a leader can begin to hand over. */
+    rebuild->at_ns = applier->base->now_ns + 1 + rebuild->backoff_ns;
     rebuild->backoff_ns = rebuild->backoff_ns == 0 ? BACKOFF_MIN_NS : 2 * rebuild->backoff_ns;
     rebuild->backoff_ns = dgraft_min(rebuild->backoff_ns, BACKOFF_MAX_NS);
     dgraft_applier_lose_state(applier);
@@ -81,7 +87,7 @@ void dgraft_applier_watch_loss(struct applier *applier)
 {
     struct apply_rebuild *rebuild = &applier->rebuild;
     (void)dgraft_applier_notice_loss(applier);
-    if (rebuild->stage == REBUILD_REPORTED) {
+    if (rebuild->stage == REBUILD_REPORTED) { /* `applied` could not go back while the batch was under way */
         await_attempt(applier);
     } else if (rebuild->stage == REBUILD_REPLAYS && applier->applied >= rebuild->until) {
         rebuild->stage = REBUILD_NONE;
@@ -95,9 +101,9 @@ void dgraft_applier_watch_loss(struct applier *applier)
 
 void dgraft_applier_note_replaced(struct applier *applier)
 {
-    applier->may_have_applied.index = 0;
+    applier->may_have_applied.index = 0; /* that doubt was about the old state */
     if (dgraft_machine_starts_quickly(&applier->base->options.machine)) {
-        dgraft_applier_stamp_state(applier);
+        dgraft_applier_stamp_state(applier); /* so that a start can tell its bookmarks from those of the old state */
     }
     if (dgraft_applier_rebuilds(applier)) {
         applier->rebuild.stage = REBUILD_REPLAYS;
@@ -108,34 +114,36 @@ void dgraft_applier_note_replaced(struct applier *applier)
 
 void dgraft_applier_note_not_replaced(struct applier *applier, const char *cause)
 {
-    if (!reports_loss(applier)) {
+    if (!reports_loss(applier)) { /* otherwise the machine has given its own cause */
         (void)dgraft_why_set(&applier->rebuild.why, DGRAFT_STATUS_DAMAGED, "%s", cause);
     }
     await_attempt(applier);
 }
 
-/* The log cache does not count: after a crash only the disk would have the entries. */
+/* A rebuild erases the stored state, so it must first know that the log can be replayed. The entries are read from the
+ * disk even if the log cache has them: after a crash only the disk would. */
 bool dgraft_applier_check_log(struct applier *applier, dgraft_index after)
 {
     struct apply_rebuild *rebuild = &applier->rebuild;
     struct log_read read;
     struct dgraft_why why;
-    if (rebuild->check_end == 0) {
+    if (rebuild->check_end == 0) { /* the end is fixed now, or a growing log could keep the check from ending */
         rebuild->checked_to = after;
         rebuild->check_end = applier->log->durable;
     }
 
+    /* Between two calls, a newer snapshot may have come, or the log may have been truncated. */
     const dgraft_index first = dgraft_max(rebuild->checked_to, after) + 1;
     const dgraft_index last = dgraft_min(rebuild->check_end, applier->log->durable);
     if (first > last || applier->base->options.machine.apply_durably == NULL) {
-        return true;
+        return true; /* all was read, or the state is in memory, and no stored one would be erased */
     }
 
     const enum dgraft_status status =
         dgraft_log_read(applier->log, first, last, CHECK_BYTES, &applier->scratch, &read, &why);
     rebuild->checked_to = first - 1 + read.count;
     if (status == DGRAFT_STATUS_DAMAGED) {
-        rebuild->check_end = 0;
+        rebuild->check_end = 0; /* the check begins again after the repair */
         dgraft_health_notice_damage(applier->base, &why);
     } else if (status != DGRAFT_OK) {
         dgraft_applier_note_not_replaced(applier, why.text);
@@ -156,7 +164,7 @@ void dgraft_applier_rebuild_empty(struct applier *applier)
 {
     const struct dgraft_state_machine *machine = &applier->base->options.machine;
     dgraft_applier_log_replacement(applier, 0);
-    (void)dgraft_base_write_lines(applier->base);
+    (void)dgraft_base_write_lines(applier->base); /* `clear` may take long, or end the process */
     dgraft_applier_begin_snapshot_call(applier);
     const bool cleared = machine->extension->clear(machine->context);
     dgraft_applier_end_snapshot_call(applier);
