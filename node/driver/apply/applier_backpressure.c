@@ -5,21 +5,27 @@
  *
  * Entries that are committed without this node are always taken: their copies are worth more than the time. But they
  * count as growth, or two slow followers would take turns, and the leader would commit at the sum of their speeds. A
- * machine does not count as slow while it saves, loads or rebuilds its state, or has no room for it. */
+ * machine does not count as slow while it saves, loads or rebuilds its state, or lacks disk space for it.
+ *
+ * The speed is measured in watches. Each covers the entries that were waiting when it began. */
 #include "applier.h"
 #include "wire/posix/min_max.h"
 
-/* How long the machine may need for its backlog. */
+/* How long the machine may need for its backlog. More would absorb longer bursts, but if this node became the leader,
+ * its clients would wait that long. */
 #define LAG_NS NS_PER_S
 
-/* How long its speed is watched at least; also the time between two steps by which the log grows while it lags. */
+/* How long its speed is watched at least; also the time between two steps by which the log grows while it lags. It is
+ * a small part of LAG_NS, so the limit follows a change of speed in time, yet averages over many quick calls. */
 #define WATCH_NS (50 * NS_PER_MS)
 
-/* A durable machine pays mostly for each call, so fewer entries would not help it. It may have so many batches waiting. */
+/* A durable machine pays mostly for each call, so fewer entries would only make its batches smaller, and it slower. It
+ * may always have so many batches waiting, which keeps them full. */
 #define DURABLE_BATCHES 4u
 
-#define LOG_EVERY_NS (10 * NS_PER_S)
+#define LOG_EVERY_NS APPLY_WARN_EVERY_NS
 
+/* Begins a watch. `cost_ns` is the time for an entry that was last measured; 0: the machine has kept up. */
 static void begin_watch(struct applier *applier, dgraft_time_ns cost_ns)
 {
     struct apply_backpressure *backpressure = &applier->backpressure;
@@ -40,10 +46,11 @@ static dgraft_time_ns watch_cost_ns(struct applier *applier)
 {
     const struct apply_backpressure *backpressure = &applier->backpressure;
     if (applier->in_snapshot_call || dgraft_applier_rebuilds(applier) || dgraft_applier_has_unstored_batch(applier)) {
-        begin_watch(applier, backpressure->cost_ns);
+        begin_watch(applier, backpressure->cost_ns); /* this delay says nothing about its speed */
         return 0;
     }
-    if (applier->applied >= backpressure->to) { /* a watch without entries has shown nothing */
+    if (applier->applied >= backpressure->to) {
+        /* The machine has kept up. But a watch without entries has shown nothing, so the old cost stays then. */
         begin_watch(applier, backpressure->from < backpressure->to ? 0 : backpressure->cost_ns);
         return backpressure->cost_ns;
     }
@@ -51,7 +58,7 @@ static dgraft_time_ns watch_cost_ns(struct applier *applier)
     const dgraft_time_ns took_ns = applier->base->now_ns - backpressure->at_ns;
     const uint64_t done = applier->applied - backpressure->from;
     const dgraft_time_ns cost_ns = took_ns / dgraft_max(done, applier->batch_max);
-    if (took_ns >= WATCH_NS && done > 0) {
+    if (took_ns >= WATCH_NS && done > 0) { /* during one long call the watch goes on, and its cost keeps rising */
         begin_watch(applier, cost_ns);
     }
     return dgraft_max(cost_ns, backpressure->cost_ns);
@@ -90,6 +97,8 @@ static void raise_limit(struct applier *applier, dgraft_index in_reach)
     const dgraft_index stepped =
         backpressure->step_from + (stands_still ? 1 : (applier->applied - backpressure->step_applied) / 2);
     const dgraft_index limit = dgraft_max(in_reach, stepped);
+
+    /* A step that would add nothing is not taken, so that the applied entries count towards the next one. */
     if (limit > backpressure->step_from && now_ns >= backpressure->step_at_ns) {
         set_limit(applier, limit);
     }
@@ -101,16 +110,20 @@ uint32_t dgraft_applier_entries_to_take(struct applier *applier, const struct dg
     struct apply_backpressure *backpressure = &applier->backpressure;
     const dgraft_index in_reach = last_in_reach(applier);
     if (append->prev.index + append->count <= in_reach) {
-        set_limit(applier, 0);
+        set_limit(applier, 0); /* no limit is needed; a later one counts from the log's end */
         return append->count;
     }
 
     raise_limit(applier, in_reach);
-    const dgraft_index last = dgraft_max(backpressure->limit, append->commit);
+    const dgraft_index last = dgraft_max(backpressure->limit, append->commit); /* committed ones are always taken */
     const uint64_t allowed = last > append->prev.index ? last - append->prev.index : 0;
-    if (allowed >= append->count || append->membership_count > 0) {
+    if (allowed >= append->count) {
         return append->count;
     }
+    if (append->membership_count > 0) {
+        return append->count; /* the core ignores an append that lacks the entry of one of its memberships */
+    }
+
     if (base->now_ns >= backpressure->log_at_ns) {
         backpressure->log_at_ns = base->now_ns + LOG_EVERY_NS;
         dgraft_base_log(

@@ -17,7 +17,7 @@
 /* A save advances if it has written bytes within this time. Clients repeat their requests more often. */
 #define ADVANCES_NS (2 * NS_PER_S)
 
-/* Takes the waits for the program's thread that have ended since the last look. */
+/* Notes the waits for the program's thread that have ended since this was last called. */
 static void note_dispatches(struct applier *applier)
 {
     struct base *base = applier->base;
@@ -28,7 +28,9 @@ static void note_dispatches(struct applier *applier)
     }
 
     watchdog->waited_ns += late_ns;
-    watchdog->since_ns = 0;
+    watchdog->since_ns = 0; /* the call's own time begins now */
+
+    /* The same threshold as for the warning about a slow `apply` (applier_batch.c). */
     if (late_ns > base->options.core.election_timeout_ns / 2 && base->now_ns >= watchdog->warn_at_ns) {
         watchdog->warn_at_ns = base->now_ns + APPLY_WARN_EVERY_NS;
         dgraft_base_log(base, DGRAFT_LOG_WARNING,
@@ -47,6 +49,7 @@ static void count_waits(struct applier *applier, dgraft_time_ns waiting_ns)
 
 void dgraft_applier_time_snapshot_call(struct applier *applier, dgraft_time_ns until_ns)
 {
+    /* Each part of the call is counted once. A brief turn may give an older time than the last one that was counted. */
     if (applier->snapshot_call_ns != 0 && until_ns > applier->snapshot_call_ns) {
         dgraft_metrics_time_callback(&applier->base->metrics, CALLBACK_SAVE, until_ns - applier->snapshot_call_ns);
         applier->snapshot_call_ns = until_ns;
@@ -64,13 +67,14 @@ static bool hears_voter(const struct applier *applier)
     return heard;
 }
 
+/* Makes the event that hands the leadership over to any voter. Returns false if none could take it. */
 static bool ask_voters(struct applier *applier, dgraft_time_ns took_ns, struct dgraft_event *event)
 {
     struct apply_watchdog *watchdog = &applier->watchdog;
     if (!hears_voter(applier)) {
         return false;
     }
-    if (watchdog->ask_at_ns == 0) {
+    if (watchdog->ask_at_ns == 0) { /* logged once for each call */
         const bool is_late = dgraft_machine_awaits_dispatch(&applier->base->options.machine);
         dgraft_base_log(applier->base, DGRAFT_LOG_WARNING, "%s for %llu ms: another node is to lead",
                         is_late ? "the program has not called dgraft_replica_dispatch"
@@ -78,8 +82,8 @@ static bool ask_voters(struct applier *applier, dgraft_time_ns took_ns, struct d
                         (unsigned long long)(took_ns / NS_PER_MS));
     }
 
-    watchdog->ask_at_ns = applier->base->now_ns +
-                          2 * applier->base->options.core.election_timeout_ns; /* the transfer has ended by then */
+    /* The core has given up a transfer that does not succeed before the next one is requested. */
+    watchdog->ask_at_ns = applier->base->now_ns + 2 * applier->base->options.core.election_timeout_ns;
     *event = (struct dgraft_event){.kind = DGRAFT_EVENT_TRANSFER};
     event->u.transfer = (struct dgraft_event_transfer){.id = dgraft_base_next_id(applier->base)};
     return true;
@@ -91,6 +95,8 @@ bool dgraft_applier_watchdog_event(struct applier *applier, struct dgraft_event 
     struct apply_watchdog *watchdog = &applier->watchdog;
     const dgraft_time_ns limit_ns = base->options.core.write_stall_ns;
     note_dispatches(applier);
+
+    /* The first turn beside a call starts both clocks. Bytes that `snapshot` has written restart one of them. */
     if (atomic_exchange_explicit(&watchdog->progressed, false, memory_order_relaxed) || watchdog->since_ns == 0) {
         watchdog->progress_at_ns = base->now_ns;
     }
@@ -100,19 +106,27 @@ bool dgraft_applier_watchdog_event(struct applier *applier, struct dgraft_event 
 
     const dgraft_time_ns took_ns = base->now_ns - watchdog->since_ns;
     if (dgraft_machine_awaits_dispatch(&base->options.machine)) {
-        count_waits(applier, took_ns);
+        count_waits(applier, took_ns); /* the call has not begun, so the program's loop is to blame for this time */
     } else {
         count_waits(applier, 0);
         dgraft_applier_time_snapshot_call(applier, base->now_ns - watchdog->waited_ns); /* it may last for minutes */
     }
 
     if (limit_ns == 0 || took_ns < limit_ns / 2) {
-        return false;
+        return false; /* the watchdog is off, or the call is not slow yet */
     }
 
+    /* This node would be no better as a leader than one that hangs, probably in the same command. */
     watchdog->refuses_until_ns = base->now_ns + limit_ns / 2;
-    return base->leads && base->now_ns - watchdog->progress_at_ns >= limit_ns && base->now_ns >= watchdog->ask_at_ns &&
-           ask_voters(applier, took_ns, event);
+
+    const bool hangs = base->now_ns - watchdog->progress_at_ns >= limit_ns;
+    if (!base->leads || !hangs) {
+        return false;
+    }
+    if (base->now_ns < watchdog->ask_at_ns) {
+        return false; /* the last transfer may still be under way */
+    }
+    return ask_voters(applier, took_ns, event);
 }
 
 void dgraft_applier_note_progress(struct applier *applier)
@@ -127,6 +141,7 @@ bool dgraft_applier_save_advances(const struct applier *applier)
 
 dgraft_time_ns dgraft_applier_called_at_ns(const struct applier *applier)
 {
+    /* A wait for the program's thread has ended that no turn has noted yet, so `since_ns` is still that of the wait. */
     const bool has_just_begun =
         dgraft_machine_waited_ns(&applier->base->options.machine) != applier->watchdog.waited_ns;
     return has_just_begun ? 0 : applier->watchdog.since_ns;
