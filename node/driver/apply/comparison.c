@@ -1,4 +1,8 @@
-/* Keeps the newest checkpoints of all members, and finds those that differ (comparison.h). */
+/* Keeps the newest checkpoints of all members, and finds those that differ (comparison.h).
+ *
+ * A checkpoint has a value for each of two aspects: a checksum of the results of the entries `first` to `last`, and
+ * perhaps a digest of the state after `last`. Each of this node's checkpoints is judged once against each member that
+ * reports the same one. A member that knows that its state has diverged is `discredited`. */
 #include "comparison.h"
 
 #include "node/driver/base/base.h"
@@ -8,9 +12,11 @@
 #include <stdio.h>
 #include <string.h>
 
-/* How long a difference is held back, so that the reports of further members can show the minority. */
+/* How long a difference is held back, so that the reports of further members can show the minority. Each member
+ * reports at least once a second. */
 #define WAIT_NS NS_PER_S
 
+/* Inserts a checkpoint in order, the newest first, and drops the oldest. Reports may be repeated or reordered. */
 static void add_checkpoint(struct compared_member *member, const struct dgraft_checkpoint *checkpoint)
 {
     struct dgraft_checkpoint *all = member->checkpoints;
@@ -20,9 +26,9 @@ static void add_checkpoint(struct compared_member *member, const struct dgraft_c
     }
 
     if (slot == CHECKPOINTS_KEPT || checkpoint->last == 0) {
-        return;
+        return; /* it is older than all that are kept, or the member has none yet */
     }
-    if (all[slot].last != checkpoint->last) {
+    if (all[slot].last != checkpoint->last) { /* otherwise it replaces that one, and may add a digest */
         memmove(&all[slot + 1], &all[slot], (CHECKPOINTS_KEPT - 1 - slot) * sizeof *all);
     }
     all[slot] = *checkpoint;
@@ -33,7 +39,8 @@ void dgraft_comparison_add_own(struct comparison *comparison, const struct dgraf
     add_checkpoint(&comparison->own, checkpoint);
 }
 
-/* In an idle cluster, a rebuilt state ends at a checkpoint that was already judged. */
+/* Lets the digests at `last` be compared once more. In an idle cluster, a rebuilt state ends at a checkpoint that was
+ * already judged, and no later one follows. */
 static void allow_judging_again(struct compared_member *member, dgraft_index last)
 {
     if (last != 0 && member->judged[ASPECT_STATES] >= last) {
@@ -41,6 +48,7 @@ static void allow_judging_again(struct compared_member *member, dgraft_index las
     }
 }
 
+/* Forgets a member's digests, because they describe a state that it has replaced. */
 static void drop_digests(struct compared_member *member)
 {
     for (uint32_t i = 0; i < CHECKPOINTS_KEPT; i++) {
@@ -87,6 +95,7 @@ void dgraft_comparison_keep_members(struct comparison *comparison, dgraft_node_s
     }
 }
 
+/* Returns NULL if the member has no place. The id 0 finds a free one. */
 static struct compared_member *find_member(struct comparison *comparison, dgraft_node_id id)
 {
     for (uint32_t i = 0; i < DGRAFT_MEMBERS_MAX; i++) {
@@ -97,8 +106,9 @@ static struct compared_member *find_member(struct comparison *comparison, dgraft
     return NULL;
 }
 
-/* Gets a member's value for one of this node's checkpoints. Returns false if it has none that can be compared: one that
- * began with a snapshot has seen fewer results, and digests are left out if they take long. */
+/* Gets a member's value for one of this node's checkpoints. Returns false if it has none that can be compared. Results
+ * must cover the same entries, which they do not if one member began the period with a snapshot. Digests are left out
+ * if they take long. */
 static bool value_at(const struct compared_member *member, const struct dgraft_checkpoint *own,
                      enum comparison_aspect aspect, uint64_t *value)
 {
@@ -112,6 +122,7 @@ static bool value_at(const struct compared_member *member, const struct dgraft_c
     return false;
 }
 
+/* Returns whether a member has reported this checkpoint before, with another digest: it has rebuilt its state. */
 static bool has_other_digest(const struct compared_member *member, const struct dgraft_checkpoint *checkpoint)
 {
     uint64_t digest = 0;
@@ -123,21 +134,22 @@ void dgraft_comparison_add_report(struct comparison *comparison, dgraft_node_id 
 {
     struct compared_member *member = find_member(comparison, id);
     const dgraft_node_set before = comparison->discredited;
-    if (report->checkpoint.last != 0) {
+    if (report->checkpoint.last != 0) { /* an empty checkpoint has `first` 0, too, but says nothing */
         const bool has_diverged = report->checkpoint.first == CHECKPOINT_DISTRUSTED;
         comparison->discredited = has_diverged ? before | dgraft_node_set_of(id) : before & ~dgraft_node_set_of(id);
     }
 
     const bool is_trusted_again = (before & ~comparison->discredited) != 0;
     if (member != NULL && member->instance != report->instance) {
-        forget_member(comparison, member);
+        forget_member(comparison, member); /* it has restarted, perhaps with another state or program */
     } else if (member != NULL && (is_trusted_again || has_other_digest(member, &report->checkpoint))) {
-        drop_digests(member);
+        drop_digests(member); /* or those of its diverged state would now count as trusted */
     }
+
     if (member == NULL) {
         member = find_member(comparison, 0);
     }
-    if (member != NULL) {
+    if (member != NULL) { /* otherwise former members still have all places, until the next judgement frees them */
         member->id = id;
         member->instance = report->instance;
         add_checkpoint(member, &report->checkpoint);
@@ -159,6 +171,7 @@ struct answers {
     dgraft_node_set same; /* those with a given value */
 };
 
+/* Returns the members, including this node, that have a value for the checkpoint, and those whose value is `wanted`. */
 static struct answers answers_with(const struct comparison *comparison, const struct checkpoint_query *query,
                                    uint64_t wanted)
 {
@@ -184,7 +197,8 @@ static bool is_majority(const struct comparison *comparison, const struct checkp
     return (answers.same & ~comparison->discredited) != 0 && dgraft_node_set_majority(answers.same, asked);
 }
 
-/* Returns the members that differ from a majority; 0 if no majority has the same value. */
+/* Returns the members that differ from a majority; 0 if no majority has the same value. It is enough to try the
+ * others' values: if this node alone is a majority, nobody else has a value. */
 static dgraft_node_set find_minority(const struct comparison *comparison, const struct checkpoint_query *query)
 {
     for (uint32_t i = 0; i < DGRAFT_MEMBERS_MAX; i++) {
@@ -204,6 +218,8 @@ static void note_different(struct comparison *comparison, const struct checkpoin
 {
     struct dgraft_difference *difference = &comparison->differences[query->aspect];
     if (difference->members == 0) {
+        /* The range is that of the first difference. Results cover only their period, but a state may have differed
+         * ever since it was last seen to be equal. */
         difference->first = query->aspect == ASPECT_RESULTS ? query->own->first : member->equal_state_at + 1;
         difference->last = query->own->last;
     }
@@ -218,8 +234,11 @@ static void update_minority(struct comparison *comparison, const struct checkpoi
     const struct answers answers = answers_with(comparison, query, query->own_value);
     const dgraft_node_set different = answers.all & ~answers.same;
     if ((different & difference->members) == 0) {
-        return;
+        return; /* all agree here, or those that differ have been equal again at a later checkpoint */
     }
+
+    /* Without a majority, an earlier verdict stays unless all members have answered. A member that has been equal again
+     * since this checkpoint is not named. */
     const dgraft_node_set minority = find_minority(comparison, query);
     if (minority != 0 || answers.all == query->members) {
         difference->minority = minority & (answers.same | difference->members);
@@ -238,13 +257,14 @@ static void note_majority(struct comparison *comparison, const struct checkpoint
     }
 }
 
+/* Compares one member's value with this node's, and updates the verdicts. */
 static void judge_member(struct comparison *comparison, const struct checkpoint_query *query,
                          struct compared_member *member)
 {
     const dgraft_index last = query->own->last;
     uint64_t value = 0;
     if (last <= member->judged[query->aspect] || !value_at(member, query->own, query->aspect, &value)) {
-        return;
+        return; /* this checkpoint or a later one was judged already, or there is nothing to compare yet */
     }
 
     member->judged[query->aspect] = last;
@@ -252,6 +272,7 @@ static void judge_member(struct comparison *comparison, const struct checkpoint_
     if (value != query->own_value) {
         note_different(comparison, query, member);
     } else if (query->aspect == ASPECT_STATES) {
+        /* An equal digest ends a difference. Equal results do not: they say nothing about earlier periods. */
         member->equal_state_at = last;
         end_difference(&comparison->differences[ASPECT_STATES], member->id);
     }
@@ -260,7 +281,7 @@ static void judge_member(struct comparison *comparison, const struct checkpoint_
     if (query->aspect == ASPECT_STATES) {
         note_majority(comparison, query);
     } else if (value != query->own_value && dgraft_node_set_has(find_minority(comparison, query), query->self)) {
-        comparison->results_outvoted = true;
+        comparison->results_outvoted = true; /* without a digest, this is the only sign that the state has diverged */
     }
 }
 
@@ -268,24 +289,28 @@ static void judge_member(struct comparison *comparison, const struct checkpoint_
 static bool awaits_members(const struct comparison *comparison, const struct checkpoint_query *query)
 {
     const struct answers answers = answers_with(comparison, query, query->own_value);
-    return (answers.all & ~answers.same & ~comparison->differences[query->aspect].members) != 0 &&
-           answers.all != query->members;
+    const dgraft_node_set newly_different =
+        answers.all & ~answers.same & ~comparison->differences[query->aspect].members;
+    return newly_different != 0 && answers.all != query->members;
 }
 
+/* Judges this node's checkpoints from the oldest on, so that a difference gets the range in which it first showed. */
 static void judge_aspect(struct comparison *comparison, struct checkpoint_query query, dgraft_time_ns now_ns)
 {
     dgraft_time_ns *since_ns = &comparison->waits_since_ns[query.aspect];
     for (uint32_t i = CHECKPOINTS_KEPT; i-- > 0;) {
         query.own = &comparison->own.checkpoints[i];
         if (query.own->last == 0 || !value_at(&comparison->own, query.own, query.aspect, &query.own_value)) {
-            continue;
+            continue; /* an unused place, or a checkpoint without a digest */
         }
+
+        /* Each checkpoint waits only once: `own.judged` is the newest one whose wait has run out. */
         if (query.own->last > comparison->own.judged[query.aspect] && awaits_members(comparison, &query)) {
             if (*since_ns == 0) {
                 *since_ns = now_ns;
             }
             if (now_ns - *since_ns < WAIT_NS) {
-                return;
+                return; /* later checkpoints wait, too, to keep the order */
             }
             comparison->own.judged[query.aspect] = query.own->last;
         }
