@@ -150,7 +150,7 @@ struct applier {
     dgraft_index loaded_from;        /* the last entry of the snapshot that the machine was last given; 0: none */
     struct dgraft_position
         may_have_applied;       /* the machine may have applied up to here before the start; index 0: it has not */
-    dgraft_time_ns retry_at_ns; /* entries could not be read: do not try before this time */
+    dgraft_time_ns retry_at_ns; /* nothing is applied before then, after a failed read; UINT64_MAX: a failed load */
     struct apply_backpressure backpressure;
     struct apply_watchdog watchdog;
     struct apply_rebuild rebuild;
@@ -241,7 +241,7 @@ void dgraft_applier_check_events(struct applier *applier);
 
 /* applier_unstored.c */
 
-/* Returns whether a batch was rolled back, and has not been stored since. The state is whole, but behind the sessions. */
+/* Returns whether a batch was rolled back, and not stored since. The state is intact, but behind the sessions. */
 static inline bool dgraft_applier_has_unstored_batch(const struct applier *applier)
 {
     return applier->unstored_batch.taken_to > applier->applied;
@@ -285,7 +285,7 @@ void dgraft_applier_await_operator(struct applier *applier, const char *remedy);
 bool dgraft_applier_has_applied(const struct applier *applier, dgraft_index index);
 /* Returns whether the state machine is ahead of the node, which must still read sessions and members from the log. */
 bool dgraft_applier_machine_ahead(const struct applier *applier);
-/* The same, or the machine may have stored an older bookmark than its state's, and be applying commands a second time. */
+/* The same, or the machine's bookmark may be older than its state, so that it is applying commands a second time. */
 bool dgraft_applier_may_be_ahead(const struct applier *applier);
 /* Makes the state machine store a bookmark, because it has the state of a snapshot that ends here. */
 void dgraft_applier_give_bookmark(struct applier *applier, struct dgraft_position position, uint64_t log_time_ns);

@@ -19,11 +19,9 @@
  * a small part of LAG_NS, so the limit follows a change of speed in time, yet averages over many quick calls. */
 #define WATCH_NS (50 * NS_PER_MS)
 
-/* A durable machine pays mostly for each call, so fewer entries would only make its batches smaller, and it slower. It
- * may always have so many batches waiting, which keeps them full. */
+/* A durable machine pays mostly for each call, so smaller batches would only slow it down further. It may always
+ * have so many batches waiting, which keeps them full. */
 #define DURABLE_BATCHES 4u
-
-#define LOG_EVERY_NS APPLY_WARN_EVERY_NS
 
 /* Begins a watch. `cost_ns` is the time for an entry that was last measured; 0: the machine has kept up. */
 static void begin_watch(struct applier *applier, dgraft_time_ns cost_ns)
@@ -125,7 +123,7 @@ uint32_t dgraft_applier_entries_to_take(struct applier *applier, const struct dg
     }
 
     if (base->now_ns >= backpressure->log_at_ns) {
-        backpressure->log_at_ns = base->now_ns + LOG_EVERY_NS;
+        backpressure->log_at_ns = base->now_ns + APPLY_WARN_EVERY_NS;
         dgraft_base_log(
             applier->base, DGRAFT_LOG_WARNING,
             "the state machine has %llu entries to apply: this node takes new ones only as fast as it applies",

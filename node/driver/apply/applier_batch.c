@@ -76,7 +76,7 @@ static bool note_outcome(struct applier *applier, struct dgraft_bookmark stored)
     const bool rolled_back = machine->extension != NULL && machine->extension->rolled_back != NULL &&
                              machine->extension->rolled_back(machine->context, &stored, &applier->unstored_batch.why);
 
-    /* A lost state has stored nothing, and a rollback does not take back what earlier batches have stored. */
+    /* The bookmark of a lost state means nothing. And it only rises: a rollback does not undo earlier batches. */
     const bool has_bookmark = !dgraft_applier_notice_loss(applier) && machine->apply_durably != NULL;
     if (has_bookmark && !dgraft_applier_has_applied(applier, stored.position.index)) {
         applier->bookmark = stored;

@@ -256,7 +256,7 @@ static bool take_entry(struct applier *applier, struct apply_pass *pass, const s
     /* Sessions expire by the log's time, so that all members end them at the same entry [§6.3]. */
     dgraft_sessions_advance(&applier->sessions, log_time_ns);
     switch (entry->kind) {
-    case DGRAFT_ENTRY_NOOP: /* this and the next need not end the batch: `applied` passes them together with it */
+    case DGRAFT_ENTRY_NOOP: /* a no-op or a membership does not end the batch; it counts as applied with the batch */
         dgraft_base_note_change(applier->base);
         return true;
     case DGRAFT_ENTRY_MEMBERSHIP: {
@@ -464,11 +464,11 @@ static void note_failed_read(struct applier *applier, struct apply_pass *pass, d
                              enum dgraft_status status)
 {
     if (status == DGRAFT_STATUS_DAMAGED) {
-        /* The caller has the entry repaired from another member. That takes time: a snapshot may have to come first. */
+        /* The driver now fetches the entry from another member. That takes time: a snapshot may have to come first. */
         applier->retry_at_ns = applier->base->now_ns + READ_RETRY_NS;
         pass->result = APPLY_DAMAGED;
     } else if (status == DGRAFT_STATUS_IO || status == DGRAFT_STATUS_NO_MEMORY) {
-        /* This may pass. The node halts only if I/O errors go on for long. */
+        /* This may be transient. The node halts only if I/O errors go on for long. */
         dgraft_health_notice_unreadable(applier->base, first, status, pass->why);
         applier->retry_at_ns = applier->base->now_ns + READ_RETRY_NS;
     } else {
@@ -573,7 +573,7 @@ enum apply_result dgraft_applier_run(struct applier *applier, void *saving, stru
     dgraft_applier_watch_loss(applier);
     dgraft_applier_watch_unstored_batch(applier);
 
-    /* Entries are left, and no message or timer may come to begin the next turn. */
+    /* If entries are left, the next turn must not wait for a message or a timer. */
     if (pass.result == APPLY_OK && may_apply(applier, saving) && !applier->base->health.halted) {
         dgraft_base_request_turn(applier->base);
     }

@@ -47,8 +47,9 @@ void dgraft_applier_watch_unstored_batch(struct applier *applier)
         if (applier->base->now_ns >= unstored->at_ns) {
             unstored->at_ns = 0; /* the pause is over */
         }
-    } else if (unstored->logged) {     /* there was such a batch until now */
-        if (unstored->taken_to != 0) { /* otherwise it was never stored: the state was replaced or lost */
+    } else if (unstored->logged) {
+        /* There was such a batch until now. It was stored, unless a new or lost state has cleared `taken_to`. */
+        if (unstored->taken_to != 0) {
             dgraft_base_log(applier->base, DGRAFT_LOG_WARNING, "node %u stores its state again",
                             applier->base->identity.node);
         }

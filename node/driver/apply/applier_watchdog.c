@@ -82,7 +82,7 @@ static bool ask_voters(struct applier *applier, dgraft_time_ns took_ns, struct d
                         (unsigned long long)(took_ns / NS_PER_MS));
     }
 
-    /* The core has given up a transfer that does not succeed before the next one is requested. */
+    /* By then this transfer has succeeded, or the core has given it up. */
     watchdog->ask_at_ns = applier->base->now_ns + 2 * applier->base->options.core.election_timeout_ns;
     *event = (struct dgraft_event){.kind = DGRAFT_EVENT_TRANSFER};
     event->u.transfer = (struct dgraft_event_transfer){.id = dgraft_base_next_id(applier->base)};

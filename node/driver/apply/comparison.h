@@ -1,4 +1,4 @@
-/* Compares this node's checkpoints with those of the other members. It only keeps and judges them, and calls nothing. */
+/* Compares this node's checkpoints with the other members'. It only keeps and judges them, and calls nothing. */
 #ifndef DGRAFT_NODE_COMPARISON_H
 #define DGRAFT_NODE_COMPARISON_H
 

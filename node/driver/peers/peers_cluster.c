@@ -1,5 +1,5 @@
 /* Keeps what this node knows about its own cluster: whether it has committed entries, and its fingerprint. Learns that
- * from the log, the files or another member, and has it stored for as long as admission needs it (peers_admission.c). */
+ * from the log, the files or another member, and has it stored while admission needs it (peers_admission.c). */
 #include "node/directory/marker_files.h"
 #include "peers_parts.h"
 
