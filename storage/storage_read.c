@@ -3,6 +3,7 @@
 #include "storage/log/batch_sums.h"
 #include "storage_private.h"
 #include "wire/posix/min_max.h"
+#include "wire/posix/plural.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -316,8 +317,8 @@ enum dgraft_status dgraft_storage_read(struct dgraft_storage *storage, dgraft_in
                 return DGRAFT_OK;
             }
             *used = dgraft_record_bytes(record.entry.payload_bytes);
-            return dgraft_why_set(why, DGRAFT_STATUS_TOO_LARGE, "the entry of index %" PRIu64 " takes %zu bytes", first,
-                                  *used);
+            return dgraft_why_set(why, DGRAFT_STATUS_TOO_LARGE, "the entry of index %" PRIu64 " takes %zu byte%s",
+                                  first, *used, plural_s(*used));
         }
         uint32_t copied = 0;
         size_t taken = 0;

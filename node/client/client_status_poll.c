@@ -169,8 +169,8 @@ static void change_cluster(struct client_engine *client, uint64_t number, dgraft
         if (client_is_command(request)) {
             dgraft_client_fail(
                 client, request, ENDING_OTHER_CLUSTER,
-                "%s: another cluster has taken the place of the one that was asked, as after a restore; %s",
-                dgraft_client_is_in_doubt(request, ENDING_OTHER_CLUSTER) ? "not known to be done" : "not done",
+                "%sanother cluster has taken the place of the one that was asked, as after a restore; %s",
+                dgraft_client_is_in_doubt(request, ENDING_OTHER_CLUSTER) ? "not known to be done: " : "",
                 client->frontend->after_restore);
         }
     }

@@ -3,6 +3,7 @@
 
 #include "flight_codec.h"
 #include "wire/posix/min_max.h"
+#include "wire/posix/plural.h"
 
 #include <dgraft/record.h>
 #include <stdio.h>
@@ -37,8 +38,8 @@ static enum dgraft_status size_file(struct dgraft_flight *flight, struct dgraft_
     const uint64_t min = FLIGHT_HEADER_BYTES + (uint64_t)FLIGHT_BLOCKS_MIN * header->block_bytes;
     if (bytes < min) {
         return dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
-                              "a flight record of %llu bytes is too small: %llu are the least here",
-                              (unsigned long long)bytes, (unsigned long long)min);
+                              "a flight record of %llu byte%s is too small: %llu are the least here",
+                              (unsigned long long)bytes, plural_s(bytes), (unsigned long long)min);
     }
 
     const uint64_t count = (bytes - FLIGHT_HEADER_BYTES) / header->block_bytes;

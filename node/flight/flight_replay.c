@@ -4,6 +4,7 @@
 #include "flight_codec.h"
 #include "flight_reader.h"
 #include "wire/posix/min_max.h"
+#include "wire/posix/plural.h"
 
 #include <dgraft/record.h>
 
@@ -343,8 +344,8 @@ static enum replay_step next_block(struct replay *replay)
         return stop_at(replay, DGRAFT_FLIGHT_UNTIL);
     }
     if (header->lost > 0) {
-        find(replay, DGRAFT_SEVERITY_NOTE, "%llu events before event %llu were lost: the recorder's buffer was full",
-             (unsigned long long)header->lost, (unsigned long long)header->first);
+        find(replay, DGRAFT_SEVERITY_NOTE, "lost %llu event%s before event %llu: the recorder's buffer was full",
+             (unsigned long long)header->lost, plural_s(header->lost), (unsigned long long)header->first);
         replay->summary->lost += header->lost;
     }
 
@@ -360,7 +361,8 @@ static enum dgraft_status replay_all(struct replay *replay, struct dgraft_why *w
     struct flight_reader *reader = &replay->reader;
     enum replay_step what = REPLAY_CONTINUE;
     if (reader->unreadable > 0) {
-        find(replay, DGRAFT_SEVERITY_DAMAGE, "%u blocks cannot be read at all", reader->unreadable);
+        find(replay, DGRAFT_SEVERITY_DAMAGE, "%u block%s cannot be read at all", reader->unreadable,
+             plural_s(reader->unreadable));
     }
 
     for (uint32_t i = 0; i < reader->count && what == REPLAY_CONTINUE; i++) {

@@ -311,7 +311,7 @@ static void write_callers(struct writer *out, const struct metrics *recorded)
 
     single(out, "caller_sessions", atomic_load(&recorded->caller_sessions), "Callers' sessions that are open.");
     single(out, "caller_evictions_total", atomic_load(&recorded->caller_evictions),
-           "Idle sessions of callers that this node has closed to make room for new ones.");
+           "Idle sessions of callers that this node has closed to admit new ones.");
     single(out, "caller_questions_waiting", atomic_load(&recorded->queries_waiting),
            "Queries that `query` has postponed, and that this leader keeps.");
 }

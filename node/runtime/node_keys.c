@@ -60,7 +60,7 @@ enum dgraft_status dgraft_node_seal(struct dgraft_node *node, const struct dgraf
                                        : dgraft_sealed_open_beside(loop->transport, &clients, &loop->clients);
     }
     if (status != DGRAFT_OK) {
-        (void)dgraft_why_set(why, status, "datagrams cannot be sealed: %s", dgraft_status_text(status));
+        (void)dgraft_why_set(why, status, "datagrams cannot be encrypted: %s", dgraft_status_text(status));
     }
     return status;
 }

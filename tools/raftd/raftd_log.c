@@ -4,6 +4,7 @@
 #include "storage/names/file_names.h"
 #include "tools/common/cli/cli_escape.h"
 #include "wire/posix/clock.h"
+#include "wire/posix/plural.h"
 
 #include <dgraft/inspect.h>
 #include <stdatomic.h>
@@ -76,7 +77,8 @@ static void format_line(const struct raftd_log *log, enum dgraft_log_level level
 static void describe_gap(void *context, uint64_t lines, char line[RAFTD_OUTPUT_LINE_BYTES])
 {
     char text[128];
-    (void)snprintf(text, sizeof(text), "%ju lines were dropped, because standard error was not read", (uintmax_t)lines);
+    (void)snprintf(text, sizeof(text), "%ju %s dropped, because standard error was not read", (uintmax_t)lines,
+                   plural(lines, "line was", "lines were"));
     format_line(context, DGRAFT_LOG_WARNING, text, line);
 }
 

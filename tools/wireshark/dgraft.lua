@@ -138,7 +138,7 @@ local f_fragment_message = field(ProtoField.uint64, "fragment.message", "message
 local f_fragment_burst = field(ProtoField.bool, "fragment.burst", "burst", 8, nil, 0x80)
 local f_fragment_bytes = field(ProtoField.uint32, "fragment.bytes", "fragment length")
 local f_fragment_bits = field(ProtoField.uint64, "fragment.received", "received", base.HEX)
-local f_sealed = field(ProtoField.none, "sealed", "Sealed datagram")
+local f_sealed = field(ProtoField.none, "sealed", "Encrypted datagram")
 local f_probe = field(ProtoField.none, "probe", "Probe of how large a datagram may be")
 local f_sealed_version = field(ProtoField.uint8, "sealed.version", "cipher", base.DEC, CIPHERS)
 local f_sealed_direction = field(ProtoField.uint8, "sealed.way", "direction", base.DEC, DIRECTIONS)
@@ -180,9 +180,9 @@ local function add_records(buffer, at, count, tree)
             return nil
         end
         local record = tree:add(f_record, buffer(at, whole))
-        record:append_text(string.format(" %s of term %s: %s, %d bytes", buffer(at + 8, 8):le_uint64(),
+        record:append_text(string.format(" %s of term %s: %s, %d byte%s", buffer(at + 8, 8):le_uint64(),
                                          buffer(at + 16, 8):le_uint64(), KINDS[buffer(at + 4, 1):uint()] or "?",
-                                         payload_bytes))
+                                         payload_bytes, payload_bytes == 1 and "" or "s"))
         record:add_le(f_record_bytes, buffer(at, 4))
         record:add_le(f_record_kind, buffer(at + 4, 1))
         record:add_le(f_record_flags, buffer(at + 5, 1))
@@ -445,7 +445,7 @@ local function add_sealed(buffer, tree)
     sealed:add(f_sealed_direction, buffer(5, 1))
     sealed:add_le(f_sealed_key, buffer(6, 2))
     sealed:add(f_sealed_nonce, buffer(8, 24))
-    return "sealed, " .. (DIRECTIONS[buffer(5, 1):uint()] or "?")
+    return "encrypted, " .. (DIRECTIONS[buffer(5, 1):uint()] or "?")
 end
 
 -- Frames, one behind the other, or one fragment.

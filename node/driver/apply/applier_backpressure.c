@@ -10,6 +10,7 @@
  * The speed is measured in watches. Each covers the entries that were waiting when it began. */
 #include "applier.h"
 #include "wire/posix/min_max.h"
+#include "wire/posix/plural.h"
 
 /* How long the machine may need for its backlog. More would absorb longer bursts, but if this node became the leader,
  * its clients would wait that long. */
@@ -124,10 +125,10 @@ uint32_t dgraft_applier_entries_to_take(struct applier *applier, const struct dg
 
     if (base->now_ns >= backpressure->log_at_ns) {
         backpressure->log_at_ns = base->now_ns + APPLY_WARN_EVERY_NS;
-        dgraft_base_log(
-            applier->base, DGRAFT_LOG_WARNING,
-            "the state machine has %llu entries to apply: this node takes new ones only as fast as it applies",
-            (unsigned long long)(applier->apply_limit - applier->applied));
+        dgraft_base_log(applier->base, DGRAFT_LOG_WARNING,
+                        "the state machine has %llu %s to apply: this node takes new ones only as fast as it applies",
+                        (unsigned long long)(applier->apply_limit - applier->applied),
+                        plural(applier->apply_limit - applier->applied, "entry", "entries"));
     }
     return (uint32_t)allowed;
 }

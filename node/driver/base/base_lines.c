@@ -1,6 +1,7 @@
 /* Passes lines to the program's `log`. That function may wait for a full pipe or a disk, so a node with threads queues
  * the lines, and calls it as it calls `apply`: another thread keeps the protocol going meanwhile. */
 #include "base.h"
+#include "wire/posix/plural.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -57,8 +58,8 @@ bool dgraft_base_write_lines(struct base *base)
     }
 
     if (lines.dropped != 0) {
-        (void)snprintf(text, sizeof text, "%llu lines were dropped, because too many were waiting to be logged",
-                       (unsigned long long)lines.dropped);
+        (void)snprintf(text, sizeof text, "%llu %s dropped, because too many were waiting to be logged",
+                       (unsigned long long)lines.dropped, plural(lines.dropped, "line was", "lines were"));
         sink.log(sink.context, DGRAFT_LOG_WARNING, text);
     }
     if (unlocked) {

@@ -175,8 +175,9 @@ bool dgraft_health_tracker_end_resume(struct health_tracker *health_tracker, enu
     if (status == DGRAFT_OK) {
         health_tracker->stop.came_back++;
         dgraft_base_log(health_tracker->base, DGRAFT_LOG_WARNING, "%s: this node has resumed",
-                        health_tracker->stop.why.code == DGRAFT_STATUS_FULL ? "the disk has space again"
-                                                                            : "the shortage has ended");
+                        health_tracker->stop.why.code == DGRAFT_STATUS_FULL
+                            ? "the disk has space again"
+                            : "memory and file descriptors are available again");
         return true;
     }
     if (health_tracker->stop.files_lost || !dgraft_storage_ran_full(health_tracker->log->storage)) {

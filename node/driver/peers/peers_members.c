@@ -13,6 +13,7 @@
 #include "peers_parts.h"
 #include "wire/advice/words.h"
 #include "wire/posix/min_max.h"
+#include "wire/posix/plural.h"
 #include "wire/transport/without_key.h"
 
 #include <assert.h>
@@ -243,9 +244,10 @@ static void enforce_members(struct peers *peers, dgraft_index index, const struc
     peers->members.index = index;
     reach_members(peers);
     const struct dgraft_membership *membership = dgraft_core_membership(peers->base->core);
-    dgraft_base_log(peers->base, DGRAFT_LOG_INFO, "entry %llu says who the members are: %u voters, %u learners%s",
+    dgraft_base_log(peers->base, DGRAFT_LOG_INFO, "entry %llu says who the members are: %u voter%s, %u learner%s%s",
                     (unsigned long long)index, dgraft_node_set_count(membership->voters),
-                    dgraft_node_set_count(membership->learners),
+                    plural_s(dgraft_node_set_count(membership->voters)), dgraft_node_set_count(membership->learners),
+                    plural_s(dgraft_node_set_count(membership->learners)),
                     membership->outgoing != 0 ? "; the old voters decide as well until it is committed" : "");
 }
 

@@ -1,6 +1,7 @@
 /* The records of the peers: opens them, decides whether a message counts, and logs what the core reports about a
  * peer. */
 #include "peers_parts.h"
+#include "wire/posix/plural.h"
 
 #include <string.h>
 
@@ -44,8 +45,9 @@ void dgraft_peers_report_lag(struct peers *peers, struct dgraft_action_notice *n
     notice->before_bytes = notice->before == 0 ? 0 : peers->of[notice->peer].lag_bytes;
     notice->after_bytes = dgraft_storage_bytes_after(peers->log->storage, status.last.index - notice->after);
     peers->of[notice->peer].lag_bytes = notice->after_bytes;
-    dgraft_base_log(peers->base, DGRAFT_LOG_INFO, "node %u lacks %llu entries, %llu bytes (lacked %llu, %llu)",
-                    notice->peer, (unsigned long long)notice->after, (unsigned long long)notice->after_bytes,
+    dgraft_base_log(peers->base, DGRAFT_LOG_INFO, "node %u lacks %llu %s, %llu byte%s (lacked %llu, %llu)",
+                    notice->peer, (unsigned long long)notice->after, plural(notice->after, "entry", "entries"),
+                    (unsigned long long)notice->after_bytes, plural_s(notice->after_bytes),
                     (unsigned long long)notice->before, (unsigned long long)notice->before_bytes);
 }
 

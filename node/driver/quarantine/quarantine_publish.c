@@ -113,7 +113,7 @@ static void log_set_aside(const struct quarantine *quarantine, dgraft_index repl
 {
     struct base *base = quarantine->base;
     const struct quarantine_publish *publish = &quarantine->publish;
-    const char *cause = "had to save its wrong state to drop its log";
+    const char *cause = "had to save its diverged state to drop its log";
     if (publish->aside_result == -ENOENT || publish->aside_result == -EALREADY) {
         dgraft_base_log(base, DGRAFT_LOG_ERROR, "node %u %s, and has set no older snapshot aside", base->identity.node,
                         cause);

@@ -1,6 +1,7 @@
 /* Decides what a run's outcome means, and describes it (replica_check.h). */
 #include "replica_check.h"
 #include "wire/posix/c_locale.h"
+#include "wire/posix/plural.h"
 
 #include <dgraft/feed.h>
 #include <stdarg.h>
@@ -521,7 +522,8 @@ void dgraft_check_report_nothing(const struct check *check, struct check_verdict
         saves += check->shared->saved[CHECK_CURRENT][i].exists;
     }
     *verdict = (struct check_verdict){.finding = DGRAFT_REPLICA_FOUND_NOTHING};
-    add_text(verdict, "no difference in %zu commands and %zu saved states", check->input.count, saves);
+    add_text(verdict, "no difference in %zu command%s and %zu saved state%s", check->input.count,
+             plural_s(check->input.count), saves, plural_s(saves));
 
     const char *omission = dgraft_check_find_omission(check);
     if (omission != NULL) {

@@ -350,7 +350,7 @@ make_stranded() {
     mapfile -t statements < <(printf 'UPDATE large SET x = %d\n' {2..1100} &&
         printf "UPDATE large SET x = printf('%%.900000c', '%s')\n" {a..z} {A..Z} {0..9})
     sql "$prefix" 'm2?guest=1' "${statements[@]}"
-    patiently grep 'had to save its wrong state' n1.err
+    patiently grep 'had to save its .* state' n1.err
     stop TERM 2
     serve_sqlite 3 "$prefix"
     patiently sql "$prefix" 'm3?guest=1' 'SELECT x FROM t'

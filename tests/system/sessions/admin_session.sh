@@ -37,7 +37,7 @@ has 1 abc
 
 healthy
 expect 1 "$raftctl" get key
-says err 'refused: .*replica.h'
+says err 'not done: .*replica.h'
 expect 0 "$raftctl" snapshot
 until_says '^snapshot-0' ls m1
 cp m1/snapshot-0* backup

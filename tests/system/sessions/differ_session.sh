@@ -52,7 +52,7 @@ until_says "^a$" "$raftctl" list --servers "$(at 3)"
 [ "$(xargs <out)" = a ] || die "the wrong member has answered"
 for command in get list; do
     expect 1 "$raftctl" $command b --local --servers "$(at 3)"
-    says err 'refused: .*state has diverged'
+    says err 'not done: .*state has diverged'
 done
 
 # The member neither saves its wrong state nor backs it up, unless it is forced to.

@@ -24,7 +24,7 @@ before=$(terms)
 
 "$flood" "$(at 1)" key 50000 $((3 * patience)) >flood.err 2>&1 &
 flooding=$!
-until_says 'KEY, sealed with another key' "$raftctl" status
+until_says 'KEY, encrypted with another key' "$raftctl" status
 expect 0 "$raftctl" load values
 kill $flooding
 wait $flooding

@@ -38,7 +38,7 @@ for node in 1 2 3; do begin $node; done
 for node in 1 2 3; do ready $node; done
 DGRAFT_SERVERS="$(at 1) $(at 2)"$'\n'"$(at 3)"
 change 1 put lock early --if-absent
-says err 'refused: .*raftctl upgrade'
+says err 'not done: .*raftctl upgrade'
 until_says 'uses version 2' "$raftctl" upgrade
 
 "$kv_user" "$DGRAFT_SERVERS" cluster.key >counts 2>user.err &

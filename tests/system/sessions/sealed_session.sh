@@ -45,8 +45,8 @@ DGRAFT_KEY=client.key
 expect 1 "$raftctl" get --key open.key greeting
 says err 'chmod 600'
 healthy
-says out 'UNSEALED, not sealed, and this cluster has a key'
-says out 'KEY, sealed with another key'
+says out 'UNSEALED, not encrypted, and this cluster has a key'
+says out 'KEY, encrypted with another key'
 ! grep -q 'no key protects' out || die 'status warns of a sealed cluster'
 
 # A node needs the cluster's key, and one that only its owner can read.

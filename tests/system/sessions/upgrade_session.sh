@@ -68,7 +68,7 @@ start_old 2
 expect 0 "$raftctl" member add "2=$(at 2)" --learner
 until_says 'uses version 1 of the commands; node 1 understands version 2; node 2 understands version 1' "$raftctl" status
 refused() { "$raftctl" upgrade --timeout 0.3 "$@" 2>&1 && echo 'it was not refused'; }
-until_says 'refused: node 2 understands only version 1' refused
+until_says 'not done: node 2 understands only version 1' refused
 expect 2 "$raftctl" upgrade 0
 expect 2 "$raftctl" upgrade 2 3
 expect 0 "$raftctl" upgrade 1
@@ -78,7 +78,7 @@ start 2 --listen "$(at 2)"
 until_says 'uses version 2 of the commands now' "$raftctl" upgrade
 expect 0 "$raftctl" upgrade
 says out 'nothing to change: the cluster uses version 2'
-until_says 'refused: node 1 understands only version 2' refused 3
+until_says 'not done: node 1 understands only version 2' refused 3
 expect 0 "$raftctl" member remove 2
 stop 2
 

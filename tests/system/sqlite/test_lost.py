@@ -630,7 +630,7 @@ class Withheld(Case):
         behind.end()
         right.sql(*["INSERT INTO t VALUES (2)"] * 100, "CREATE TABLE large AS SELECT 1 AS x")
         right.sql(*["UPDATE large SET x = randomblob(900000)"] * 20)
-        until("a save of the wrong state", lambda: "had to save its wrong state" in self.wrong.logged())
+        until("a save of the wrong state", lambda: "had to save its diverged state" in self.wrong.logged())
         until("a shorter log", lambda: right.sql("UPDATE large SET x = randomblob(900000)")
               or min(Path("m1.dgraft/raft").glob("log-*")).name > "log-0000000000000002")
         right.end()

@@ -3,6 +3,7 @@
 
 #include "status_line.h"
 #include "tools/common/cli/time/cli_rfc3339.h"
+#include "wire/posix/plural.h"
 
 #include <inttypes.h>
 
@@ -91,8 +92,8 @@ void status_history_print(const struct status_view *view, FILE *stream)
         return;
     }
 
-    (void)fprintf(stream, "the newest snapshot holds all up to entry %" PRIu64 " (%" PRIu64 " bytes)", summary.snapshot,
-                  summary.snapshot_bytes);
+    (void)fprintf(stream, "the newest snapshot holds all up to entry %" PRIu64 " (%" PRIu64 " byte%s)",
+                  summary.snapshot, summary.snapshot_bytes, plural_s(summary.snapshot_bytes));
     if (summary.furthest != 0) {
         (void)fprintf(stream, "; the history of node %u ", summary.furthest);
         print_reach(stream, &summary.longest);

@@ -92,7 +92,7 @@ void describe_other_key(struct line *line, const struct status_judgement *judged
 {
     (void)judged;
     char key[40];
-    line_add(line, "; node %" PRIu64 " cannot open what node %" PRIu64 " seals with the key %s", cause->node,
+    line_add(line, "; node %" PRIu64 " cannot decrypt what node %" PRIu64 " encrypts with the key %s", cause->node,
              cause->peer, status_text_escape(cause->key, key, sizeof(key)));
     line_add(line_begin_advice(line), ": give it a key file with both keys, and reload or restart it");
 }

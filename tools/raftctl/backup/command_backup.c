@@ -13,6 +13,7 @@
 #include "tools/raftctl/common/commands.h"
 #include "tools/raftctl/common/json_output.h"
 #include "wire/posix/draft_file.h"
+#include "wire/posix/plural.h"
 
 #include <dgraft/sealing.h>
 #include <errno.h>
@@ -174,9 +175,10 @@ static void print_text(FILE *stream, const struct backup *backup, const char *fi
     (void)fprintf(stream,
                   "%s: ", strcmp(file, "-") == 0 ? "standard output" : cli_escape_text(file, escaped, sizeof escaped));
     if (contents->has_keys) {
-        (void)fprintf(stream, "%" PRIu64 " keys, ", contents->keys);
+        (void)fprintf(stream, "%" PRIu64 " key%s, ", contents->keys, plural_s(contents->keys));
     }
-    (void)fprintf(stream, "as of entry %" PRIu64 ", %" PRIu64 " bytes\n", contents->index, contents->file_bytes);
+    (void)fprintf(stream, "as of entry %" PRIu64 ", %" PRIu64 " byte%s\n", contents->index, contents->file_bytes,
+                  plural_s(contents->file_bytes));
 }
 
 static void report(const struct backup *backup, const struct arguments *arguments)

@@ -82,7 +82,7 @@ static int report_failure(const char *program, const struct client_engine *clien
     const unsigned index = (unsigned)ask->server;
     if (ask->outcome.state == CLIENT_NOT_DONE) {
         char escaped[4 * sizeof ask->outcome.why];
-        (void)fprintf(stderr, "%s: %s refused: %s\n", program, dgraft_client_server(client, index),
+        (void)fprintf(stderr, "%s: not done at %s: %s\n", program, dgraft_client_server(client, index),
                       cli_escape_text(ask->outcome.why, escaped, sizeof escaped));
         return EXIT_FAILURE;
     }

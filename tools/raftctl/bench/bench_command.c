@@ -12,6 +12,7 @@
 #include "tools/raftctl/bench/storage/bench_storage_report.h"
 #include "tools/raftctl/bench/transports/bench_transports.h"
 #include "wire/posix/min_max.h"
+#include "wire/posix/plural.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -88,8 +89,8 @@ static bool measure_all(const struct bench_arguments *arguments, struct bench_re
         for (uint32_t i = 0; i < report->row_count; i++) {
             struct bench_row *row = &rows[i];
             char doing[96];
-            (void)snprintf(doing, sizeof doing, "round %u, %u bytes, %u outstanding", round + 1, row->point.bytes,
-                           row->point.outstanding);
+            (void)snprintf(doing, sizeof doing, "round %u, %u byte%s, %u outstanding", round + 1, row->point.bytes,
+                           plural_s(row->point.bytes), row->point.outstanding);
             progress(done++, report->rounds * report->row_count, doing);
             if (arguments->node && !measure(report, BENCH_NODE, directory, &row->point, &row->node[round])) {
                 return false;

@@ -188,7 +188,7 @@ struct client_engine *client_open(const char *program, const struct client_optio
 int client_failed(const char *program, const struct client_request *ask)
 {
     char escaped[2 * CLIENT_WHY_BYTES];
-    (void)fprintf(stderr, "%s: %s%s\n", program, ask->outcome.state == CLIENT_NOT_DONE ? "refused: " : "",
+    (void)fprintf(stderr, "%s: %s%s\n", program, ask->outcome.state == CLIENT_NOT_DONE ? "not done: " : "",
                   cli_escape_text(ask->outcome.why, escaped, sizeof(escaped)));
     return EXIT_FAILURE;
 }

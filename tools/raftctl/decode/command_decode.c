@@ -5,6 +5,7 @@
 #include "tools/common/cli/cli_parse.h"
 #include "tools/raftctl/common/commands.h"
 #include "tools/raftctl/input/input_files.h"
+#include "wire/posix/plural.h"
 
 #include <argp.h>
 #include <inttypes.h>
@@ -79,18 +80,20 @@ static void print_left_out(const struct decode *decode, const struct decode_pack
 {
     const struct {
         uint64_t count;
-        const char *text;
+        const char *noun;
+        const char *remark;
     } rows[] = {
-        {packets->others, "packets are no UDP: Wireshark shows those of the transports over nng (tools/wireshark)"},
-        {packets->ip_fragments, "packets are parts of datagrams that IP had cut: they are not put together"},
-        {decode->counts.sealed, "packets are sealed: --key opens them, and --cluster-id those between nodes"},
-        {decode->counts.probes, "datagrams are path MTU probes"},
-        {decode->counts.foreign, "datagrams are not dgraft's"},
-        {decode->counts.cut, "datagrams are not whole in this capture: tcpdump -s 0 keeps all of them"},
+        {packets->others, "packet", " without UDP: Wireshark shows the transports over nng (tools/wireshark)"},
+        {packets->ip_fragments, "IP fragment", ", which raftctl does not reassemble"},
+        {decode->counts.sealed, "encrypted packet", ": give --key, and --cluster-id for the traffic between nodes"},
+        {decode->counts.probes, "path MTU probe", ""},
+        {decode->counts.foreign, "datagram", " of another protocol"},
+        {decode->counts.cut, "truncated datagram", ": capture with tcpdump -s 0"},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         if (rows[i].count > 0) {
-            (void)fprintf(stderr, "note: %" PRIu64 " %s\n", rows[i].count, rows[i].text);
+            (void)fprintf(stderr, "note: %" PRIu64 " %s%s%s\n", rows[i].count, rows[i].noun, plural_s(rows[i].count),
+                          rows[i].remark);
         }
     }
 }
@@ -125,12 +128,13 @@ static int decode_file(struct arguments *arguments)
     const struct decode_counts *counts = &decode->counts;
     const bool sound = counts->refused == 0 && counts->frames + counts->fragments + counts->sealed > 0;
     (void)fprintf(
-        stderr, "%s: %s: %" PRIu64 " frames and %" PRIu64 " fragments in %" PRIu64 " datagrams, %" PRIu64 " refused\n",
-        name,
+        stderr,
+        "%s: %s: %" PRIu64 " frame%s and %" PRIu64 " fragment%s in %" PRIu64 " datagram%s, %" PRIu64 " refused\n", name,
         sound                 ? "sound"
         : counts->refused > 0 ? "damaged"
                               : "no data of dgraft",
-        counts->frames, counts->fragments, packets.taken, counts->refused);
+        counts->frames, plural_s(counts->frames), counts->fragments, plural_s(counts->fragments), packets.taken,
+        plural_s(packets.taken), counts->refused);
     return sound ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 

@@ -54,7 +54,7 @@ static int print_made(const struct format_arguments *arguments, const struct for
     (void)cli_escape_text(arguments->directory, escaped, sizeof(escaped));
     (void)printf("made %s: node %u of cluster %s\n", escaped, summary.identity.node, summary.identity.cluster_name);
     (void)printf("  cluster id  %016" PRIx64 "\n", summary.identity.cluster);
-    (void)printf("  store id    %016" PRIx64 "\n", summary.identity.store);
+    (void)printf("  disk id     %016" PRIx64 "\n", summary.identity.store);
     for (uint32_t i = 0; i < arguments->members.count; i++) {
         const struct dgraft_member *member = &arguments->members.items[i];
         (void)printf("  member %-4u %s%s%s\n", member->id, cli_escape_text(member->address, address, sizeof(address)),

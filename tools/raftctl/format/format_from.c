@@ -11,6 +11,7 @@
 #include "tools/common/point/point_report.h"
 #include "tools/raftctl/common/point_options.h"
 #include "tools/raftctl/input/input_files.h"
+#include "wire/posix/plural.h"
 
 #include <dgraft/restore.h>
 #include <dgraft/stored_state.h>
@@ -214,7 +215,8 @@ static void print_saved(const struct format_from *what, const struct format_from
     char escaped[2 * DGRAFT_WHY_BYTES];
     char text[POINT_TEXT_BYTES];
     (void)printf(
-        "%" PRIu64 " keys, %" PRIu64 " bytes, as of %s of the old cluster\n", result->keys, result->bytes,
+        "%" PRIu64 " key%s, %" PRIu64 " byte%s, as of %s of the old cluster\n", result->keys, plural_s(result->keys),
+        result->bytes, plural_s(result->bytes),
         point_text(result->state.applied.index, point_given(&what->source) ? result->state.log_time_ns : 0, text));
     format_from_print_point(what, &result->state);
     format_damaged_print(&result->damaged);

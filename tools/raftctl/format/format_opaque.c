@@ -11,6 +11,7 @@
 #include "tools/raftctl/common/point_options.h"
 #include "tools/raftctl/input/input_files.h"
 #include "wire/posix/min_max.h"
+#include "wire/posix/plural.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -122,9 +123,9 @@ static void print_copied(const struct format_from *what, const struct spool *spo
 {
     char escaped[2 * DGRAFT_WHY_BYTES];
     char text[POINT_TEXT_BYTES];
-    (void)printf("the program's data: %" PRIu64 " bytes of state and %" PRIu64
-                 " commands, as of %s of the old cluster\n",
-                 spool->state_bytes, spool->commands,
+    (void)printf("the program's data: %" PRIu64 " byte%s of state and %" PRIu64
+                 " command%s, as of %s of the old cluster\n",
+                 spool->state_bytes, plural_s(spool->state_bytes), spool->commands, plural_s(spool->commands),
                  point_text(state->applied.index, point_given(&what->source) ? state->log_time_ns : 0, text));
     format_from_print_point(what, state);
     if (what->skip != 0 && !spool->has_state && state->summary.snapshot.index == 0) {

@@ -4,6 +4,7 @@
 #include "tools/common/cli/cli_escape.h"
 #include "tools/common/kv/kv_command.h"
 #include "wire/posix/min_max.h"
+#include "wire/posix/plural.h"
 #include "wire/posix/time_units.h"
 
 #include <dgraft/membership.h>
@@ -122,7 +123,8 @@ static void hint_command(const struct kv_command *command, uint16_t tag, char *t
     const size_t used =
         verb + strlen(cli_escape(command->key, command->key_bytes, text + verb, text_bytes - verb - SIZE_BYTES));
     if (kv_kind_puts(tag)) {
-        (void)snprintf(text + used, text_bytes - used, " (%u bytes)", command->value_bytes);
+        (void)snprintf(text + used, text_bytes - used, " (%u byte%s)", command->value_bytes,
+                       plural_s(command->value_bytes));
     }
 }
 

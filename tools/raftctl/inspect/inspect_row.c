@@ -85,7 +85,7 @@ void inspect_row_print_batch(FILE *stream, const struct batch_row *row)
         return;
     }
     (void)fprintf(stream, "  %7s %7" PRIu64 " %9" PRIu64 "  %-8s %9" PRIu64 " %5u %9" PRIu64 "  %s\n", segment,
-                  row->offset, row->number, row->mends ? "mends" : "ok", row->keep, row->count, row->commit,
+                  row->offset, row->number, row->mends ? "repairs" : "ok", row->keep, row->count, row->commit,
                   cli_rfc3339(row->wall_clock_ns, written));
 }
 

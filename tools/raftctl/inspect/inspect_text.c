@@ -275,7 +275,7 @@ static void print_identity(const struct view *view, const char *path, const stru
 
     (void)fprintf(view->stream, "  term %" PRIu64 ", vote ", summary->term);
     (void)fprintf(view->stream, summary->vote == 0 ? "none" : "for node %u", summary->vote);
-    (void)fprintf(view->stream, "; floor %" PRIu64 " of term %" PRIu64 ", commit at least %" PRIu64 "\n",
+    (void)fprintf(view->stream, "; durable up to entry %" PRIu64 " of term %" PRIu64 ", commit at least %" PRIu64 "\n",
                   summary->floor.index, summary->floor.term, summary->commit);
     const struct dgraft_history_report *history = &view->result.verdict.history;
     if (summary->snapshot.index != 0 && history->unbroken.first != 0) {

@@ -1,6 +1,7 @@
 /* Summarizes an inspection in one sentence, and decides which batches and records were requested. */
 #include "inspect_view.h"
 #include "tools/common/status/status_line.h"
+#include "wire/posix/plural.h"
 
 #include <dgraft/snapshot_members.h>
 #include <inttypes.h>
@@ -72,8 +73,9 @@ static void verdict_healthy(const struct inspect_result *result, char *text, siz
                        summary->snapshot.index, summary->snapshot.term);
     }
     if (summary->torn_bytes != 0) {
-        (void)snprintf(torn, sizeof(torn), "; %" PRIu64 " bytes at the tail are of a write that never finished%s",
-                       summary->torn_bytes, summary->running ? " (or is in progress)" : ": the next start cuts them");
+        (void)snprintf(torn, sizeof(torn), "; %" PRIu64 " %s of a write that never finished%s", summary->torn_bytes,
+                       plural(summary->torn_bytes, "byte at the tail is", "bytes at the tail are"),
+                       summary->running ? " (or is in progress)" : ": the next start cuts them");
     }
     if (summary->mended != 0) {
         (void)snprintf(repaired, sizeof(repaired),

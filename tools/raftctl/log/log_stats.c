@@ -8,6 +8,7 @@
 #include "tools/raftctl/common/json_output.h"
 #include "tools/raftctl/inspect/inspect_object.h"
 #include "wire/posix/min_max.h"
+#include "wire/posix/plural.h"
 
 #include <inttypes.h>
 #include <limits.h>
@@ -300,8 +301,8 @@ void log_stats_print_text(const struct log_stats *stats, FILE *stream, const cha
 {
     char escaped[4096];
     const struct amount total = all_entries(stats);
-    (void)fprintf(stream, "%s: %" PRIu64 " entries, %" PRIu64 " bytes\n",
-                  cli_escape_text(path, escaped, sizeof escaped), total.count, total.bytes);
+    (void)fprintf(stream, "%s: %" PRIu64 " %s, %" PRIu64 " byte%s\n", cli_escape_text(path, escaped, sizeof escaped),
+                  total.count, plural(total.count, "entry", "entries"), total.bytes, plural_s(total.bytes));
     for (int table = 0; table < TABLES; table++) {
         print_table(stats, stream, (enum table)table);
     }

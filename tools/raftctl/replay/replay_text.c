@@ -2,6 +2,7 @@
 #include "replay_view.h"
 #include "tools/common/cli/cli_escape.h"
 #include "tools/common/cli/time/cli_rfc3339.h"
+#include "wire/posix/plural.h"
 
 #include <dgraft/frame.h>
 #include <inttypes.h>
@@ -95,17 +96,18 @@ static void print_peers(FILE *stream, const struct dgraft_core_status *state)
 {
     for (uint32_t i = 0; i < state->peer_count; i++) {
         const struct dgraft_peer_status *peer = &state->peers[i];
-        (void)fprintf(stream,
-                      "  node %u (%s): match %" PRIu64 ", next %" PRIu64 "%s, %u appends of %" PRIu64
-                      " bytes on the way, %s",
-                      peer->id,
-                      peer->departing ? "removed"
-                      : peer->voter   ? "voter"
-                                      : "learner",
-                      peer->match, peer->next, peer->probing ? " (probing)" : "", peer->inflight, peer->inflight_bytes,
-                      peer->recent ? "heard lately" : "not heard lately");
+        (void)fprintf(
+            stream,
+            "  node %u (%s): match %" PRIu64 ", next %" PRIu64 "%s, %u append%s of %" PRIu64 " byte%s on the way, %s",
+            peer->id,
+            peer->departing ? "removed"
+            : peer->voter   ? "voter"
+                            : "learner",
+            peer->match, peer->next, peer->probing ? " (probing)" : "", peer->inflight, plural_s(peer->inflight),
+            peer->inflight_bytes, plural_s(peer->inflight_bytes), peer->recent ? "heard lately" : "not heard lately");
         if (peer->snapshot) {
-            (void)fprintf(stream, ", needs a snapshot and has %" PRIu64 " bytes of it", peer->snapshot_offset);
+            (void)fprintf(stream, ", needs a snapshot and has %" PRIu64 " byte%s of it", peer->snapshot_offset,
+                          plural_s(peer->snapshot_offset));
         }
         (void)fputc('\n', stream);
     }
@@ -123,9 +125,10 @@ static void print_log(FILE *stream, const struct dgraft_core_status *state)
 {
     (void)fprintf(stream,
                   "  log: snapshot %" PRIu64 ", begins after %" PRIu64 ", last %" PRIu64 " of term %" PRIu64
-                  ", durable %" PRIu64 ", commit %" PRIu64 ", applied %" PRIu64 ", %" PRIu64 " bytes uncommitted\n",
+                  ", durable %" PRIu64 ", commit %" PRIu64 ", applied %" PRIu64 ", %" PRIu64 " byte%s uncommitted\n",
                   state->snapshot.position.index, state->compacted.index, state->last.index, state->last.term,
-                  state->durable, state->commit, state->applied, state->uncommitted_bytes);
+                  state->durable, state->commit, state->applied, state->uncommitted_bytes,
+                  plural_s(state->uncommitted_bytes));
     if (state->receiving.position.index != 0) {
         (void)fprintf(stream, "  receiving snapshot %" PRIu64 ": %" PRIu64 " of %" PRIu64 " bytes\n",
                       state->receiving.position.index, state->received_bytes, state->receiving.size);
@@ -139,9 +142,10 @@ void replay_text_state(struct replay_view *view, const struct dgraft_flight_summ
     (void)fprintf(stream, "state after event %" PRIu64 ":\n", summary->last);
     (void)fprintf(stream,
                   "  node %u: %s%s, term %" PRIu64 " (durable %" PRIu64 "), vote %u, leader %u, %" PRIu64
-                  " elections, round %" PRIu64 "\n",
-                  state->self, dgraft_role_name(state->role), state->poisoned ? " (poisoned)" : "", state->term,
-                  state->durable_term, state->vote, state->leader, state->elections, state->round);
+                  " election%s, round %" PRIu64 "\n",
+                  state->self, dgraft_role_name(state->role), state->poisoned ? " (halted)" : "", state->term,
+                  state->durable_term, state->vote, state->leader, state->elections, plural_s(state->elections),
+                  state->round);
     if (state->transfer_target != 0) {
         (void)fprintf(stream, "  leadership is being handed to node %u\n", state->transfer_target);
     }

@@ -1,5 +1,6 @@
 /* The verdict of `raftctl replay` on a flight record (replay_view.h). */
 #include "replay_view.h"
+#include "wire/posix/plural.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -44,10 +45,11 @@ char *replay_verdict_text(const struct dgraft_flight_summary *summary, char *tex
     switch (replay_verdict(summary)) {
     case REPLAY_EQUAL:
         (void)snprintf(text, text_bytes,
-                       "%" PRIu64 " events of %u %s of node %u replayed, up to event %" PRIu64
+                       "%" PRIu64 " event%s of %u %s of node %u replayed, up to event %" PRIu64
                        "%s; every action and state is as recorded",
-                       summary->events, summary->starts, summary->starts == 1 ? "start" : "starts", summary->node,
-                       summary->last, summary->end == DGRAFT_FLIGHT_UNTIL ? " as asked" : "");
+                       summary->events, plural_s(summary->events), summary->starts,
+                       summary->starts == 1 ? "start" : "starts", summary->node, summary->last,
+                       summary->end == DGRAFT_FLIGHT_UNTIL ? " as asked" : "");
         break;
     case REPLAY_DIFFERENT:
         (void)snprintf(text, text_bytes,
@@ -60,9 +62,9 @@ char *replay_verdict_text(const struct dgraft_flight_summary *summary, char *tex
         break;
     case REPLAY_DAMAGED:
         (void)snprintf(text, text_bytes,
-                       "%u parts of the record cannot be read; the %" PRIu64
-                       " events that can are as recorded, up to event %" PRIu64,
-                       summary->damages, summary->events, summary->last);
+                       "%u part%s of the record cannot be read; the %" PRIu64 " %s as recorded, up to event %" PRIu64,
+                       summary->damages, plural_s(summary->damages), summary->events,
+                       plural(summary->events, "event that can is", "events that can are"), summary->last);
         break;
     case REPLAY_EMPTY:
         (void)snprintf(text, text_bytes, "no event was replayed");

@@ -11,6 +11,7 @@
 #include "tools/raftctl/common/commands.h"
 #include "value_file.h"
 #include "wire/posix/min_max.h"
+#include "wire/posix/plural.h"
 #include "wire/posix/time_units.h"
 
 #include <errno.h>
@@ -259,8 +260,8 @@ static bool compare(struct load *load, struct lane *lane)
         print_failed(load, lane->path, strerror(errno));
     } else if (offset != -1) {
         load->differ++;
-        (void)snprintf(text, sizeof(text), "differs from byte %" PRId64 " on: %" PRIu64 " bytes here, %zu stored",
-                       offset, lane->file_bytes, ask->outcome.answer_bytes - FOUND_BYTES);
+        (void)snprintf(text, sizeof(text), "differs from byte %" PRId64 " on: %" PRIu64 " byte%s here, %zu stored",
+                       offset, lane->file_bytes, plural_s(lane->file_bytes), ask->outcome.answer_bytes - FOUND_BYTES);
         say(load, lane->path, text);
     }
     return offset == -1;

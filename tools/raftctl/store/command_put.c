@@ -6,6 +6,7 @@
 #include "tools/raftctl/common/client_options.h"
 #include "tools/raftctl/common/commands.h"
 #include "value_file.h"
+#include "wire/posix/plural.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -187,8 +188,9 @@ int command_put(int argc, char **argv)
         store_change_print_json(&request, index);
     } else if (exit_code == EXIT_SUCCESS) {
         char escaped[256];
-        (void)printf("put %s: %zu bytes, entry %" PRIu64 "\n", cli_escape_text(arguments.key, escaped, sizeof(escaped)),
-                     request.value_bytes, index);
+        (void)printf("put %s: %zu byte%s, entry %" PRIu64 "\n",
+                     cli_escape_text(arguments.key, escaped, sizeof(escaped)), request.value_bytes,
+                     plural_s(request.value_bytes), index);
     }
 
     free(payload);

@@ -1,5 +1,6 @@
 /* The last line of `raftctl verify`. */
 #include "verify_view.h"
+#include "wire/posix/plural.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -22,9 +23,9 @@ char *verify_verdict(const struct verify_report *report, enum verify_result resu
 {
     switch (result) {
     case VERIFY_FINE:
-        (void)snprintf(text, text_bytes,
-                       "sound: %u director%s, %" PRIu64 " entries compared, commit at least %" PRIu64 "%s",
-                       report->count, report->count == 1 ? "y" : "ies", report->compared, report->commit,
+        (void)snprintf(text, text_bytes, "sound: %u director%s, %" PRIu64 " %s compared, commit at least %" PRIu64 "%s",
+                       report->count, report->count == 1 ? "y" : "ies", report->compared,
+                       plural(report->compared, "entry", "entries"), report->commit,
                        report->notes != 0                 ? "; see the notes"
                        : verify_has_only_archives(report) ? "; nothing to do"
                                                           : ", on a majority; nothing to do");

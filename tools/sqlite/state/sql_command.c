@@ -1,4 +1,5 @@
 #include "sql_command.h"
+#include "wire/posix/plural.h"
 
 #include <dgraft/record.h>
 #include <dgraft/session_entry.h>
@@ -86,7 +87,7 @@ void sql_command_describe(const uint8_t *bytes, size_t size, char *text, size_t 
     static const char *const names[] = {"", "TAKE", "GIVE", "KEEP", "FENCE", "PART", "COMMIT"};
     struct sql_command command;
     if (!sql_command_decode(bytes, size, &command)) {
-        (void)snprintf(text, text_bytes, "unknown command of %zu bytes", size);
+        (void)snprintf(text, text_bytes, "unknown command of %zu byte%s", size, plural_s(size));
     } else if (has_changes(&command)) {
         (void)snprintf(text, text_bytes, "%s member=%u base=%" PRIu64 " blocks=%ld staged=%" PRIu64 " size=%" PRIu64,
                        names[command.kind], command.member, command.version, count_changes(&command),

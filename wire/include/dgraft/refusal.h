@@ -30,9 +30,9 @@ extern "C" {
     X(PADDING, 16, "bytes that must be zero are not")                                                                  \
     X(CHAIN, 17, "does not follow the batch before it")                                                                \
     X(EMPTY, 18, "nothing but zeros")                                                                                  \
-    X(UNSEALED, 19, "not sealed, and this cluster has a key")                                                          \
-    X(KEY, 20, "sealed with another key")                                                                              \
-    X(SEAL, 21, "altered or truncated, or sealed without the key")                                                     \
+    X(UNSEALED, 19, "not encrypted, and this cluster has a key")                                                       \
+    X(KEY, 20, "encrypted with another key")                                                                           \
+    X(SEAL, 21, "altered or truncated, or encrypted without the key")                                                  \
     X(REPEATED, 22, "received before: the network repeated it, or somebody sent it again")
 
 /* A decoder's result: DGRAFT_ACCEPT, or the reason why it refused the bytes. DGRAFT_REFUSAL_TABLE lists the reasons. */

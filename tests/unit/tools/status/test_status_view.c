@@ -639,9 +639,10 @@ Test(status_verdict, names_a_node_that_lacks_the_key_of_another)
     row("h:1", KEYS(1, "\"aa\",\"bb\""));
     row("h:2", KEYS(2, "\"bb\",\"aa\""));
     row("h:3", KEYS(3, "\"aa\""));
-    expect(false,
-           "not healthy: node 1 leads term 5, 3 of 3 reachable; node 3 cannot open what node 2 seals with the key "
-           "bb: give it a key file with both keys, and reload or restart it");
+    expect(
+        false,
+        "not healthy: node 1 leads term 5, 3 of 3 reachable; node 3 cannot decrypt what node 2 encrypts with the key "
+        "bb: give it a key file with both keys, and reload or restart it");
     row("h:1", KEYS(1, "\"aa\",\"bb\""));
     row("h:2", KEYS(2, "\"bb\",\"aa\""));
     row("h:3", NODE(3, "FOLLOWER", 5, 1)); /* it names no keys */

@@ -8,6 +8,7 @@
 #include "tools/raftctl/bench/processes/bench_child.h"
 #include "tools/raftctl/bench/processes/bench_meter.h"
 #include "wire/posix/clock.h"
+#include "wire/posix/plural.h"
 
 #include <dgraft/node.h>
 #include <errno.h>
@@ -196,8 +197,8 @@ static bool run_load(struct dgraft_node *node, const struct bench_order *order)
         return false;
     }
     if (load.failed > 0) {
-        bench_child_notify_failed("%llu commands were not committed: the leader changed",
-                                  (unsigned long long)load.failed);
+        bench_child_notify_failed("%llu %s not committed: the leader changed", (unsigned long long)load.failed,
+                                  plural(load.failed, "command was", "commands were"));
     } else {
         struct bench_sample sample;
         struct bench_counts counts = difference(&before, &after);

@@ -1,5 +1,6 @@
 /* Prints the results of `raftctl bench` (bench_report.h). */
 #include "bench_report.h"
+#include "wire/posix/plural.h"
 
 #include <jansson.h>
 #include <stdio.h>
@@ -197,13 +198,14 @@ void bench_report_text(const struct bench_report *report)
         return;
     }
 
-    (void)printf("%u processes on 127.0.0.1, files in %s (%s), datagrams up to %u bytes\n", report->settings->nodes,
-                 report->directory, report->durable ? "synced to a disk" : "a memory file system: nothing is durable",
+    (void)printf("%u %s on 127.0.0.1, files in %s (%s), datagrams up to %u bytes\n", report->settings->nodes,
+                 plural(report->settings->nodes, "process", "processes"), report->directory,
+                 report->durable ? "synced to a disk" : "a memory file system: nothing is durable",
                  report->settings->datagram_bytes);
     (void)fputs(report->settings->record ? "every node keeps a flight record\n" : "", stdout);
-    (void)fputs(report->settings->sealed ? "what nodes say is sealed\n" : "", stdout);
+    (void)fputs(report->settings->sealed ? "the nodes encrypt their traffic\n" : "", stdout);
     (void)fputs(report->settings->scrub ? "nodes look for damage in the background\n" : "", stdout);
-    (void)printf("medians of %u rounds of %.2f s%s\n", report->rounds, seconds,
+    (void)printf("medians of %u round%s of %.2f s%s\n", report->rounds, plural_s(report->rounds), seconds,
                  report->node && report->floor ? "; each ratio is of the same round" : "");
     if (report->node) {
         (void)printf(
@@ -215,7 +217,7 @@ void bench_report_text(const struct bench_report *report)
         text_counts(report);
     }
     if (report->retries > 0) {
-        (void)printf("\n%u measurements had to be made again\n", report->retries);
+        (void)printf("\n%u measurement%s had to be made again\n", report->retries, plural_s(report->retries));
     }
 }
 

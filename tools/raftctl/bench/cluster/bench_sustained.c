@@ -3,6 +3,7 @@
 
 #include "bench_cluster.h"
 #include "wire/posix/min_max.h"
+#include "wire/posix/plural.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -97,8 +98,8 @@ static bool measure_node(struct bench_sustained *sustained, struct bench_sustain
     settings.second = take_second;
     settings.second_context = &watch;
     if (sustained->print) {
-        (void)printf("%u bytes, spread %u%%, %u outstanding\n second     node/s    p50 us    p99 us    max us\n",
-                     row->point.bytes, row->point.spread_percent, row->point.outstanding);
+        (void)printf("%u byte%s, spread %u%%, %u outstanding\n second     node/s    p50 us    p99 us    max us\n",
+                     row->point.bytes, plural_s(row->point.bytes), row->point.spread_percent, row->point.outstanding);
         (void)fflush(stdout); /* the nodes' processes have copies of the buffer */
     }
 

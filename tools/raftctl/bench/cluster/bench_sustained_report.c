@@ -1,6 +1,7 @@
 /* The results of `raftctl bench --sustained`: a table, JSON, or a drawing. */
 #include "bench_sustained.h"
 #include "tools/common/cli/cli_file.h"
+#include "wire/posix/plural.h"
 
 #include <errno.h>
 #include <jansson.h>
@@ -149,8 +150,9 @@ static void draw_curve(FILE *file, const struct bench_sustained_row *row, uint32
 
     most = most > 0.0 ? most : 1.0;
     const double bottom = top + PLOT_HEIGHT;
-    (void)fprintf(file, "<text x=\"%.0f\" y=\"%.0f\">%u bytes, spread %u%%, %u outstanding: %s</text>\n", PLOT_LEFT,
-                  top - 8.0, row->point.bytes, row->point.spread_percent, row->point.outstanding, names[curve]);
+    (void)fprintf(file, "<text x=\"%.0f\" y=\"%.0f\">%u byte%s, spread %u%%, %u outstanding: %s</text>\n", PLOT_LEFT,
+                  top - 8.0, row->point.bytes, plural_s(row->point.bytes), row->point.spread_percent,
+                  row->point.outstanding, names[curve]);
     (void)fprintf(file, "<text x=\"%.0f\" y=\"%.0f\" text-anchor=\"end\">%.*f</text>\n", PLOT_LEFT - 6.0, top + 5.0,
                   curve == CURVE_RATE ? 0 : 1, most);
     (void)fprintf(file, "<path d=\"M%.1f,%.1fV%.1fH%.1f\" stroke=\"#888\" fill=\"none\"/>\n", PLOT_LEFT, top, bottom,

@@ -1,5 +1,6 @@
 /* Prints the results of `raftctl bench --replica` and `--failover` (bench_replica.h). */
 #include "bench_replica.h"
+#include "wire/posix/plural.h"
 
 #include <jansson.h>
 #include <stdio.h>
@@ -72,15 +73,16 @@ static void text_missed_rate(const struct bench_replica *bench, double per_s)
 {
     const double one_call_per_s = 1e9 / (double)bench->settings.measure_ns;
     if (per_s + one_call_per_s < RATE_KEPT * bench->settings.steady_per_s) {
-        (void)printf("\nsteady reached only %.0f of %u calls/s; its latencies include the wait before a late call\n",
-                     per_s, bench->settings.steady_per_s);
+        (void)printf("\nsteady reached only %.0f of %u call%s/s; its latencies include the wait before a late call\n",
+                     per_s, bench->settings.steady_per_s, plural_s(bench->settings.steady_per_s));
     }
 }
 
 static void text_loads(const struct bench_replica *bench)
 {
     const double node_per_s = sum_up_load(bench, 0).per_s;
-    (void)printf("%u calls in flight; medians of %u rounds of %.2f s\n", bench->point.outstanding, bench->rounds,
+    (void)printf("%u call%s in flight; medians of %u round%s of %.2f s\n", bench->point.outstanding,
+                 plural_s(bench->point.outstanding), bench->rounds, plural_s(bench->rounds),
                  (double)bench->settings.measure_ns / 1e9);
     (void)puts("load                calls/s    p50 us    p99 us processors   of node");
     for (int i = 0; i < BENCH_LOADS; i++) {
@@ -101,7 +103,7 @@ static void text_loads(const struct bench_replica *bench)
 
 static void text_faults(const struct bench_replica *bench)
 {
-    (void)printf("milliseconds after the leader's failure; %u rounds\n", bench->rounds);
+    (void)printf("milliseconds after the leader's failure; %u round%s\n", bench->rounds, plural_s(bench->rounds));
     (void)puts("fault    election, mean  caller, mean     p50     max  caller/election");
     for (int i = 0; i < BENCH_FAULTS; i++) {
         const struct fault_summary row = sum_up_fault(bench, i);
@@ -114,13 +116,14 @@ static void text_faults(const struct bench_replica *bench)
 
 void bench_replica_text(const struct bench_replica *bench)
 {
-    (void)printf(
-        "%u processes on 127.0.0.1%s, %s, %s, commands of %u bytes, spread %u%%\n", bench->settings.nodes,
-        bench->settings.down ? " (one is down)" : "", bench->durable ? "synced to a disk" : "nothing is durable",
-        bench->settings.sealed ? "with a key" : "without a key", bench->point.bytes, bench->point.spread_percent);
+    (void)printf("%u %s on 127.0.0.1%s, %s, %s, commands of %u byte%s, spread %u%%\n", bench->settings.nodes,
+                 plural(bench->settings.nodes, "process", "processes"), bench->settings.down ? " (one is down)" : "",
+                 bench->durable ? "synced to a disk" : "nothing is durable",
+                 bench->settings.sealed ? "with a key" : "without a key", bench->point.bytes,
+                 plural_s(bench->point.bytes), bench->point.spread_percent);
     (bench->failover ? text_faults : text_loads)(bench);
     if (bench->retries > 0) {
-        (void)printf("\n%u measurements had to be made again\n", bench->retries);
+        (void)printf("\n%u measurement%s had to be made again\n", bench->retries, plural_s(bench->retries));
     }
 }
 

@@ -1,5 +1,6 @@
 /* Prints the results of `raftctl bench --storage` (bench_storage_report.h). */
 #include "bench_storage_report.h"
+#include "wire/posix/plural.h"
 
 #include <jansson.h>
 #include <stdio.h>
@@ -94,9 +95,9 @@ static double median_open(const struct bench_open_row *row, uint32_t rounds, enu
 void bench_storage_report_text(const struct bench_storage_report *report)
 {
     (void)printf("one thread appends, files in %s (%s); raw: pwritev and fdatasync of the same pieces into a file of "
-                 "zeros\nmedians of %u rounds of %.2f s, in turns; each ratio is of the same round\n",
+                 "zeros\nmedians of %u round%s of %.2f s, in turns; each ratio is of the same round\n",
                  report->directory, report->durable ? "synced to a disk" : "a memory file system: nothing is durable",
-                 report->rounds, report->seconds);
+                 report->rounds, plural_s(report->rounds), report->seconds);
     (void)puts("  bytes batch |    store/s    p50 us    p99 us |      raw/s    p50 us    p99 us | store/raw | "
                "syncs/command  B written/B");
     for (uint32_t i = 0; i < report->append_count; i++) {
