@@ -24,8 +24,8 @@ static struct log_cache_slot *make_slots(size_t count)
 
 bool dgraft_log_cache_open(struct log_cache *cache, dgraft_index next, size_t capacity_max)
 {
-    *cache =
-        (struct log_cache){.capacity = 256, .capacity_max = capacity_max, .first = next, .end = next, .kept = next};
+    *cache = (struct log_cache){
+        .capacity = 256, .capacity_max = capacity_max, .first = next, .end = next, .freed_end = next};
     cache->slots = make_slots(cache->capacity);
     return cache->slots != NULL;
 }
@@ -114,7 +114,7 @@ struct log_cache_slot dgraft_log_cache_pop(struct log_cache *cache)
     assert(newest != NULL);
     const struct log_cache_slot slot = *newest;
     cache->end--;
-    cache->kept = dgraft_min(cache->kept, cache->end);
+    cache->freed_end = dgraft_min(cache->freed_end, cache->end);
     cache->gathered -= slot.gathered != NULL;
     cache->bytes -= dgraft_log_cache_slot_bytes(&slot, dgraft_log_cache_at(cache, cache->end - 1));
     return slot;
@@ -125,7 +125,7 @@ void dgraft_log_cache_restart(struct log_cache *cache, dgraft_index next)
     assert(cache->first == cache->end);
     cache->first = next;
     cache->end = next;
-    cache->kept = next;
+    cache->freed_end = next;
 }
 
 struct dgraft_proposal *dgraft_log_cache_forget_payload(struct log_cache *cache, struct log_cache_slot *slot)
@@ -140,10 +140,10 @@ struct dgraft_proposal *dgraft_log_cache_forget_payload(struct log_cache *cache,
 }
 
 /* Frees a record between others. Its buffer is counted once for each run of neighbours that share it. */
-static void forget_record(struct log_cache *cache, struct log_cache_slot *slot)
+static void free_record(struct log_cache *cache, struct log_cache_slot *slot)
 {
     const struct log_cache_slot *before = dgraft_log_cache_at(cache, slot->entry.index - 1);
-    const struct log_cache_slot *behind = dgraft_log_cache_at(cache, slot->entry.index + 1);
+    const struct log_cache_slot *after = dgraft_log_cache_at(cache, slot->entry.index + 1);
     struct dgraft_buffer *buffer = slot->buffer;
 
     slot->record = NULL;
@@ -154,20 +154,20 @@ static void forget_record(struct log_cache *cache, struct log_cache_slot *slot)
 
     cache->bytes -= buffer->capacity;
     cache->bytes += before != NULL && before->buffer == buffer ? buffer->capacity : 0;
-    cache->bytes += behind != NULL && behind->buffer == buffer ? buffer->capacity : 0;
+    cache->bytes += after != NULL && after->buffer == buffer ? buffer->capacity : 0;
     dgraft_buffer_release(buffer);
 }
 
 /* Continues after a proposal that waits: frees records, but keeps their slots. */
-static void forget_behind(struct log_cache *cache, dgraft_index durable, size_t bytes_max)
+static void free_records_only(struct log_cache *cache, dgraft_index durable, size_t bytes_max)
 {
-    dgraft_index index = dgraft_max(cache->kept, cache->first);
+    dgraft_index index = dgraft_max(cache->freed_end, cache->first);
     for (; index != cache->end && index <= durable && cache->bytes > bytes_max; index++) {
         struct log_cache_slot *slot = dgraft_log_cache_at(cache, index);
         assert(slot != NULL);
-        forget_record(cache, slot);
+        free_record(cache, slot);
     }
-    cache->kept = index;
+    cache->freed_end = index;
 }
 
 /* Frees the first slots up to `last`, as far as they share a buffer and no proposal needs them. Returns false if a
@@ -205,9 +205,9 @@ static bool free_run(struct log_cache *cache, dgraft_index last)
 void dgraft_log_cache_evict(struct log_cache *cache, dgraft_index durable, size_t bytes_max)
 {
     while (cache->first != cache->end && cache->first <= durable &&
-           (cache->bytes > bytes_max || cache->first < cache->kept)) {
-        if (!free_run(cache, cache->bytes > bytes_max || durable < cache->kept ? durable : cache->kept - 1)) {
-            forget_behind(cache, durable, bytes_max);
+           (cache->bytes > bytes_max || cache->first < cache->freed_end)) {
+        if (!free_run(cache, cache->bytes > bytes_max || durable < cache->freed_end ? durable : cache->freed_end - 1)) {
+            free_records_only(cache, durable, bytes_max);
             break;
         }
     }
@@ -226,8 +226,9 @@ void dgraft_log_cache_evict_slots(struct log_cache *cache, dgraft_index durable,
 /* Adds a slot's record with the pieces of its gathered payload. */
 static bool add_gathered(struct pieces *pieces, const struct log_cache_slot *slot)
 {
-    const size_t front = (dgraft_record_flags(slot->record) & DGRAFT_RECORD_IN_SESSION) != 0 ? DGRAFT_SESSION_BYTES : 0;
-    if (!dgraft_pieces_add(pieces, slot->record, DGRAFT_RECORD_HEADER_BYTES + front)) {
+    const size_t session_bytes =
+        (dgraft_record_flags(slot->record) & DGRAFT_RECORD_IN_SESSION) != 0 ? DGRAFT_SESSION_BYTES : 0;
+    if (!dgraft_pieces_add(pieces, slot->record, DGRAFT_RECORD_HEADER_BYTES + session_bytes)) {
         return false;
     }
     for (size_t i = 0; i < slot->gathered->piece_count; i++) {
@@ -244,8 +245,8 @@ struct log_cache_run dgraft_pieces_add_run(struct pieces *pieces, const struct l
 {
     const struct log_cache_slot *head = dgraft_log_cache_at(cache, first);
     assert(head != NULL && head->record != NULL && max.count > 0);
-    const uint64_t there = cache->end - first;
-    const uint32_t count_max = there < max.count ? (uint32_t)there : max.count;
+    const uint64_t available = cache->end - first;
+    const uint32_t count_max = available < max.count ? (uint32_t)available : max.count;
     struct log_cache_run run = {.count = 1, .bytes = dgraft_record_bytes(head->entry.payload_bytes)};
     if (head->gathered != NULL) {
         return add_gathered(pieces, head) ? run : (struct log_cache_run){0};

@@ -34,11 +34,11 @@ struct log_cache {
     struct log_cache_slot *slots; /* a ring of `capacity`, a power of two; index i is at i modulo capacity */
     size_t capacity;
     size_t capacity_max;
-    dgraft_index first; /* index of the first slot; first == end: none */
-    dgraft_index end;   /* index after the last slot */
-    dgraft_index kept;  /* up to here records were freed whose proposals still wait */
-    size_t bytes;       /* of the buffers and payloads in use */
-    size_t gathered;    /* number of slots whose payload is in its caller's memory */
+    dgraft_index first;     /* index of the first slot; first == end: none */
+    dgraft_index end;       /* index after the last slot */
+    dgraft_index freed_end; /* up to here records were freed whose proposals still wait */
+    size_t bytes;           /* of the buffers and payloads in use */
+    size_t gathered;        /* number of slots whose payload is in its caller's memory */
 };
 
 /* Makes an empty cache whose next record has index `next`. Returns false if there is no memory. */

@@ -33,8 +33,9 @@ void dgraft_log_note_append(struct log *log, const struct dgraft_frame *frame)
         full_bytes = dgraft_max_size(full_bytes, dgraft_burst_full_bytes(transport));
     }
 
-    const size_t room = full_bytes - DGRAFT_FRAME_HEAD_MAX;
-    log->polling.more_follows = count >= FULL_ENTRIES_MIN && frame->records_bytes + frame->records_bytes / count > room;
+    const size_t capacity = full_bytes - DGRAFT_FRAME_HEAD_MAX;
+    log->polling.more_follows =
+        count >= FULL_ENTRIES_MIN && frame->records_bytes + frame->records_bytes / count > capacity;
 }
 
 /* If the follower wrote the first datagrams at once, the others would wait for that sync and then need one of their

@@ -31,10 +31,10 @@ static bool was_sent(struct answer_repeats *repeats, const struct dgraft_client_
         repeats->count = 0;
     }
 
-    const uint64_t first = (answer->client * SPREAD_FACTOR + answer->result) * SPREAD_FACTOR >> 32;
-    const bool is_in_order = set_bit(repeats->in_order, first + answer->sequence);
-    const bool is_scattered = set_bit(repeats->scattered, (first + answer->sequence) * SPREAD_FACTOR >> 48);
-    if (is_in_order && is_scattered) {
+    const uint64_t session_start = (answer->client * SPREAD_FACTOR + answer->result) * SPREAD_FACTOR >> 32;
+    const bool was_in_order = set_bit(repeats->in_order, session_start + answer->sequence);
+    const bool was_scattered = set_bit(repeats->scattered, (session_start + answer->sequence) * SPREAD_FACTOR >> 48);
+    if (was_in_order && was_scattered) {
         return true;
     }
 

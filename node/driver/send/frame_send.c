@@ -9,7 +9,7 @@ struct frame_sent dgraft_frame_send(struct dgraft_transport *transport, struct d
                                     struct frame_options options)
 {
     const bool is_for_peers = frame->to != 0 || dgraft_pair_tag_on(transport, &frame->address) == PAIR_TAG_BUS;
-    const size_t room = is_for_peers ? dgraft_transport_peer_bytes(transport) : transport->datagram_bytes_max;
+    const size_t datagram_bytes = is_for_peers ? dgraft_transport_peer_bytes(transport) : transport->datagram_bytes_max;
     struct frame_sent sent = {.fragmented = true};
     size_t bytes = 0;
 
@@ -17,7 +17,7 @@ struct frame_sent dgraft_frame_send(struct dgraft_transport *transport, struct d
         bytes += frame->pieces[i].iov_len;
     }
 
-    if (bytes <= room) {
+    if (bytes <= datagram_bytes) {
         (void)transport->ops->send(transport, frame);
         return (struct frame_sent){.taken = frame->to};
     }

@@ -25,10 +25,10 @@ void dgraft_sender_send_fetched(struct sender *sender, const struct dgraft_actio
     if (answer->verdict == DGRAFT_FETCH_HAVE) {
         struct dgraft_why why;
         struct log_read read;
-        const size_t room =
+        const size_t bytes_max =
             dgraft_record_bytes(sender->base->options.core.entry_bytes_max) + 65536; /* the largest append */
         const enum dgraft_status status =
-            dgraft_log_read(sender->log, answer->first, send->last.index, room, &sender->fetched, &read, &why);
+            dgraft_log_read(sender->log, answer->first, send->last.index, bytes_max, &sender->fetched, &read, &why);
         if (status == DGRAFT_STATUS_DAMAGED) {
             dgraft_health_notice_damage(sender->base, &why);
         } else if (status != DGRAFT_OK) {

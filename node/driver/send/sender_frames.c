@@ -2,7 +2,7 @@
 #include "sender_parts.h"
 
 /* Drops the fragments that wait at a peer's earlier address. If that one works again, too, they would arrive twice. */
-static void follow_addresses(struct sender *sender, dgraft_node_set peers)
+static void cancel_at_old_addresses(struct sender *sender, dgraft_node_set peers)
 {
     const struct dgraft_transport *transport = sender->base->options.transport;
     for (; peers != 0; peers &= peers - 1) {
@@ -20,14 +20,14 @@ struct frame_sent dgraft_sender_send_frame(struct sender *sender, const struct d
                                            struct frame_options options)
 {
     const struct base *base = sender->base;
-    const bool apart = frame->to == 0 && sender->client_fragments != NULL;
+    const bool uses_client_transport = frame->to == 0 && sender->client_fragments != NULL;
     sender->frames_sent++;
     sender->has_sent = true;
-    const struct frame_sent sent =
-        dgraft_frame_send(apart ? base->options.client_transport : base->options.transport,
-                          apart ? sender->client_fragments : sender->fragments, base->now_ns, frame, options);
+    const struct frame_sent sent = dgraft_frame_send(
+        uses_client_transport ? base->options.client_transport : base->options.transport,
+        uses_client_transport ? sender->client_fragments : sender->fragments, base->now_ns, frame, options);
     if (sent.fragmented) {
-        follow_addresses(sender, sent.taken);
+        cancel_at_old_addresses(sender, sent.taken);
         sender->fragments_at_ns = 0;
     }
     return sent;
@@ -57,8 +57,8 @@ struct frame_sent dgraft_sender_send_pieces(struct sender *sender, const struct 
 
 /* Vote requests are sent as questions. A reply uses the token of the candidate's newest question. If that is another
  * one by now, it does no harm, because a reply itself says which request it answers. */
-static void classify(struct sender *sender, enum dgraft_message_type type, dgraft_time_ns wake_ns,
-                     struct dgraft_outgoing *outgoing)
+static void set_send_class(struct sender *sender, enum dgraft_message_type type, dgraft_time_ns wake_ns,
+                           struct dgraft_outgoing *outgoing)
 {
     static const enum dgraft_send_class classes[] = {
         [DGRAFT_MESSAGE_PRE_VOTE_REQUEST] = DGRAFT_SEND_QUESTION, [DGRAFT_MESSAGE_PRE_VOTE_GRANT] = DGRAFT_SEND_ANSWER,
@@ -87,7 +87,7 @@ void dgraft_sender_send_message(struct sender *sender, const struct dgraft_messa
     const struct dgraft_frame_header header = dgraft_base_frame_header(sender->base, receivers);
     struct iovec piece = {.iov_base = frames};
     struct dgraft_outgoing frame = {.to = receivers, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = &piece, .piece_count = 1};
-    classify(sender, message->type, wake_at_ns, &frame);
+    set_send_class(sender, message->type, wake_at_ns, &frame);
 
     const bool is_about_votes = frame.class_ != DGRAFT_SEND_ONE_WAY;
     if (is_about_votes) {

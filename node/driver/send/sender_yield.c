@@ -82,7 +82,7 @@ static dgraft_node_set find_transferring(const struct sender *sender)
  *
  * The frame after one that was held up counts from its start. Otherwise those that yield would overflow a short queue at
  * the start of each frame, and the follower's window would never recover. */
-static bool judge_link(struct sender *sender)
+static bool detect_full_link(struct sender *sender)
 {
     struct sender_yield *yield = &sender->yield;
     const dgraft_time_ns now_ns = sender->base->now_ns;
@@ -124,7 +124,7 @@ void dgraft_sender_yield_update(struct sender *sender)
     } else {
         yield->yielding &= yield->far_behind;
     }
-    yield->trickling = yield->yielding != 0 && judge_link(sender) ? yield->yielding : 0;
+    yield->trickling = yield->yielding != 0 && detect_full_link(sender) ? yield->yielding : 0;
 
     const struct dgraft_transport *transport = base->options.transport;
     for (dgraft_node_set left = before | yield->yielding; left != 0; left &= left - 1) {
