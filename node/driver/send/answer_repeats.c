@@ -3,10 +3,18 @@
 
 #include <string.h>
 
-#define COUNT_MAX      (ANSWER_REPEATS_BITS / 16)
-#define LOST_BATCH_MIN 4u    /* repetitions in a row */
-#define SINGLY_ANSWERS 1024u /* after those */
-#define SPREAD_FACTOR  UINT64_C(0x9e3779b97f4a7c15)
+/* The tables are cleared after this many answers, so a new answer finds both its bits set about once in 256 times at
+ * most. */
+#define COUNT_MAX (ANSWER_REPEATS_BITS / 16)
+
+/* This many repetitions in a row suggest a lost batch, rather than a wrong guess or one lost datagram. */
+#define LOST_BATCH_MIN 4u
+
+/* So many answers then leave singly. More would cost more CPU time, and fewer would soon lose the next batch. */
+#define SINGLY_ANSWERS 1024u
+
+/* 2^64 divided by the golden ratio. The high bits of a product with it are a good hash. */
+#define SPREAD_FACTOR UINT64_C(0x9e3779b97f4a7c15)
 
 /* Sets a bit. Returns whether it was set already. */
 static bool set_bit(uint64_t table[ANSWER_REPEATS_BITS / 64], uint64_t number)
@@ -18,11 +26,11 @@ static bool set_bit(uint64_t table[ANSWER_REPEATS_BITS / 64], uint64_t number)
     return was_set;
 }
 
-/* Notes an answer, and returns whether it was noted already. The result counts, because the answer to a question that
- * was postponed repeats nothing.
+/* Notes an answer, and returns whether it was noted already. The result is part of its identity, because the final
+ * answer to a query that was postponed repeats nothing.
  *
- * In the first table a session's sequences get consecutive bits, so they do not collide with each other. But the runs of
- * a client's many sessions overlap, and the second table tells those apart. */
+ * In the first table a session's sequences get consecutive bits, so they do not collide with each other. But the runs
+ * of a client's many sessions overlap, and the second table tells those apart. */
 static bool was_sent(struct answer_repeats *repeats, const struct dgraft_client_answer *answer)
 {
     if (repeats->count == COUNT_MAX) {
@@ -45,6 +53,7 @@ static bool was_sent(struct answer_repeats *repeats, const struct dgraft_client_
 bool dgraft_answer_repeats_note(struct answer_repeats *repeats, const struct dgraft_address *to,
                                 const struct dgraft_client_answer *answer)
 {
+    /* Only consecutive answers to one address can form a batch. */
     if (!dgraft_address_equal(to, &repeats->last_to)) {
         repeats->last_to = *to;
         return false;
@@ -57,6 +66,7 @@ bool dgraft_answer_repeats_note(struct answer_repeats *repeats, const struct dgr
         return true;
     }
 
+    /* A new answer leaves singly only while a lost batch is recent. */
     repeats->in_a_row = 0;
     if (repeats->singly_left == 0) {
         return false;

@@ -12,10 +12,11 @@
 #include "sender_yield.h"
 
 /* How many bytes of records may be in all datagrams of one SEND, and in a frame that is sent in fragments on any
- * path. */
+ * path. It is about what the kernel accepts in one message. */
 #define SENDER_FRAGMENTED_BYTES (64u * 1024)
 
-/* How many appends may wait for a flush, because their heads are kept until then. */
+/* How many appends may wait for a flush, because their heads are kept until then. More would cost memory, and fewer
+ * would cost system calls. */
 #define SENDER_HEADS_MAX 128u
 
 /* A SEND of entries has receivers in datagrams, receivers in fragments, and some that must wait. */
@@ -29,7 +30,7 @@ struct sender {
     const struct peers *peers;
     struct dgraft_fragments *fragments;
     struct dgraft_fragments *client_fragments; /* NULL: clients use the peers' transport */
-    dgraft_time_ns fragments_at_ns;
+    dgraft_time_ns fragments_at_ns;            /* when the fragments need their next call; 0: at once */
     dgraft_time_ns beacon_at_ns;
     struct pieces pieces;                    /* of the frame being made; the first one is its head */
     uint8_t (*heads)[DGRAFT_FRAME_HEAD_MAX]; /* of appends sent since the last flush */
@@ -102,7 +103,7 @@ void dgraft_sender_send_fetched(struct sender *sender, const struct dgraft_actio
 /* Returns whether the fragments of an answer to the same request are under way. */
 bool dgraft_sender_is_answering(struct sender *sender, const struct dgraft_address *to,
                                 const struct dgraft_client_answer *answer);
-/* As dgraft_driver_answer. Returns false if there is no room for its fragments. */
+/* As dgraft_driver_answer. Returns false if there is no memory for its fragments. */
 bool dgraft_sender_answer(struct sender *sender, const struct dgraft_address *to,
                           const struct dgraft_client_answer *answer);
 /* Returns whether an answer with this payload surely needs no fragments. */

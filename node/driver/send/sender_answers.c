@@ -15,7 +15,7 @@ struct deferred_answer {
 };
 
 /* Returns a key for an answer's fragments. A client repeats its request while a large answer is under way, and must not
- * be sent another copy each time. */
+ * be sent another copy each time. The factors only mix the bits. The lowest bit is set because 0 means no key. */
 static uint64_t answer_key(const struct dgraft_client_answer *answer)
 {
     return ((answer->client * UINT64_C(0x9e3779b97f4a7c15) + answer->sequence) * UINT64_C(0xbf58476d1ce4e5b9)) | 1;
@@ -41,7 +41,16 @@ static void defer_answer(struct sender *sender, const struct dgraft_address *to,
     (void)pthread_mutex_unlock(&sender->answers_lock);
 }
 
-/* Returns false if there is no room for its fragments. */
+/* An answer consists of its head, its payload and padding. Empty pieces are left out. */
+static size_t count_pieces(const struct dgraft_client_answer *answer, size_t padding)
+{
+    if (answer->payload_bytes == 0) {
+        return 1;
+    }
+    return padding == 0 ? 2 : 3;
+}
+
+/* Returns false if there is no memory for its fragments. */
 static bool send_answer(struct sender *sender, const struct dgraft_address *to,
                         const struct dgraft_client_answer *answer)
 {
@@ -57,11 +66,10 @@ static bool send_answer(struct sender *sender, const struct dgraft_address *to,
     const struct dgraft_outgoing frame = {.address = *to,
                                           .class_ = DGRAFT_SEND_ONE_WAY,
                                           .pieces = pieces,
-                                          .piece_count = answer->payload_bytes == 0 ? 1
-                                                         : padding == 0             ? 2
-                                                                                    : 3,
+                                          .piece_count = count_pieces(answer, padding),
                                           .singly = dgraft_answer_repeats_note(&sender->repeats, to, answer)};
 
+    /* Small answers that follow each other to one address share a datagram. Any other leaves by itself. */
     if (dgraft_shared_datagram_add(&sender->shared, sender_client_transport(sender), &frame)) {
         sender->frames_sent++;
         sender->has_sent = true;
@@ -80,6 +88,7 @@ bool dgraft_sender_answer(struct sender *sender, const struct dgraft_address *to
     return send_answer(sender, to, answer);
 }
 
+/* Clients share the peers' fragments, unless they have a transport of their own. */
 static struct dgraft_fragments *fragments_of_answers(const struct sender *sender)
 {
     return sender->client_fragments != NULL ? sender->client_fragments : sender->fragments;
@@ -91,6 +100,8 @@ bool dgraft_sender_is_answering(struct sender *sender, const struct dgraft_addre
     return dgraft_fragments_has_key(fragments_of_answers(sender), sender->base->now_ns, to, answer_key(answer));
 }
 
+/* An answer without a payload is only a head, which every transport carries. Otherwise this assumes the largest
+ * head. */
 bool dgraft_sender_fits_datagram(const struct sender *sender, size_t payload_bytes)
 {
     return payload_bytes == 0 ||
@@ -121,6 +132,7 @@ void dgraft_sender_answer_now(struct sender *sender, const struct dgraft_request
     (void)send_answer(sender, &request->source, &answer);
 }
 
+/* The newest answer leaves first. The order does not matter, because each answer names its request. */
 void dgraft_sender_send_deferred(struct sender *sender)
 {
     (void)pthread_mutex_lock(&sender->answers_lock);

@@ -7,10 +7,10 @@
 #include "wire/fragments/flow/connections.h"
 #include "wire/posix/time_units.h"
 
-/* A bus gives up on a connection after 2.5 s of silence. */
+/* A bus gives up on a connection after 2.5 s of silence, so one beacon may be late by more than a second. */
 #define BEACON_NS NS_PER_S
 
-/* One takes the connections that this node has accepted, and the other those that it has dialed. */
+/* One beacon uses the connections that this node has accepted, and the other uses those that it has dialed. */
 #define BEACONS_AT_ONCE 2u
 
 /* No timer is needed: a peer awaits the beacon only while it sends something, and each message causes a turn. */

@@ -20,6 +20,7 @@ struct frame_sent dgraft_sender_send_frame(struct sender *sender, const struct d
                                            struct frame_options options)
 {
     const struct base *base = sender->base;
+    /* A frame without peers in `to` goes to an address. Clients may have a transport of their own for that. */
     const bool uses_client_transport = frame->to == 0 && sender->client_fragments != NULL;
     sender->frames_sent++;
     sender->has_sent = true;
@@ -28,7 +29,7 @@ struct frame_sent dgraft_sender_send_frame(struct sender *sender, const struct d
         uses_client_transport ? sender->client_fragments : sender->fragments, base->now_ns, frame, options);
     if (sent.fragmented) {
         cancel_at_old_addresses(sender, sent.taken);
-        sender->fragments_at_ns = 0;
+        sender->fragments_at_ns = 0; /* the new fragments need a timer */
     }
     return sent;
 }
@@ -55,8 +56,9 @@ struct frame_sent dgraft_sender_send_pieces(struct sender *sender, const struct 
     return send_encoded(sender, frame, options);
 }
 
-/* Vote requests are sent as questions. A reply uses the token of the candidate's newest question. If that is another
- * one by now, it does no harm, because a reply itself says which request it answers. */
+/* Requests for votes are sent as questions, and their replies as answers, so that a transport can carry them in nng's
+ * survey. A reply uses the token of the candidate's newest question. If that is another one by now, it does no harm,
+ * because a reply itself says which request it answers. */
 static void set_send_class(struct sender *sender, enum dgraft_message_type type, dgraft_time_ns wake_ns,
                            struct dgraft_outgoing *outgoing)
 {
@@ -65,21 +67,22 @@ static void set_send_class(struct sender *sender, enum dgraft_message_type type,
         [DGRAFT_MESSAGE_PRE_VOTE_REFUSE] = DGRAFT_SEND_ANSWER,    [DGRAFT_MESSAGE_VOTE_REQUEST] = DGRAFT_SEND_QUESTION,
         [DGRAFT_MESSAGE_VOTE_GRANT] = DGRAFT_SEND_ANSWER,         [DGRAFT_MESSAGE_VOTE_REFUSE] = DGRAFT_SEND_ANSWER};
     if (type >= sizeof classes / sizeof classes[0]) {
-        return;
+        return; /* the types about votes have the lowest numbers, and all others stay one-way */
     }
 
     outgoing->class_ = classes[type];
     if (outgoing->class_ == DGRAFT_SEND_QUESTION) {
+        /* The core asks again or gives up at wake_ns, so later answers need not be awaited. */
         outgoing->answers_within_ns = wake_ns > sender->base->now_ns ? wake_ns - sender->base->now_ns : 0;
     } else {
         uint64_t *token = &sender->asked[dgraft_node_set_first(outgoing->to)];
         outgoing->token = *token;
-        *token = 0;
+        *token = 0; /* a question has only one answer */
     }
 }
 
-/* The news goes before a vote, in the same datagram. So a candidate knows its voters' clocks when it stamps its first
- * entry, and learns from a refusal what it lacks. */
+/* A message about votes follows this node's news, in the same datagram: its time of day and its commit index. So a
+ * candidate knows its voters' clocks when it stamps its first entry, and learns from a refusal what it lacks. */
 void dgraft_sender_send_message(struct sender *sender, const struct dgraft_message *message, dgraft_node_set receivers,
                                 dgraft_time_ns wake_at_ns)
 {
@@ -108,9 +111,11 @@ void dgraft_sender_send_payload(struct sender *sender, const struct dgraft_actio
     sender->pieces.count = 1;
     if (!dgraft_pieces_add(&sender->pieces, payload->iov_base, payload->iov_len) ||
         !dgraft_pieces_add(&sender->pieces, zeros, dgraft_record_padding((uint32_t)payload->iov_len))) {
-        return;
+        return; /* without memory, the message counts as lost */
     }
 
+    /* The head covers all pieces so far, so the next frame is added afterwards. Neither frame leaves without the
+     * other. */
     encode_head(sender, &send->message, frame.to);
     if (next_frame == NULL || dgraft_pieces_add(&sender->pieces, next_frame->iov_base, next_frame->iov_len)) {
         (void)send_encoded(sender, frame, (struct frame_options){.key = key});

@@ -4,10 +4,17 @@
 
 #include "sender.h"
 
-/* Returns how long queued entries or fragments may delay heartbeats on a slow link. */
+/* Returns how long queued entries or fragments may delay heartbeats on a slow link. The rest of the election
+ * timeout is left for the interval between heartbeats, and for the path itself. */
 static inline dgraft_time_ns dgraft_sender_queue_delay_ns(const struct sender *sender)
 {
     return sender->base->options.core.election_timeout_ns / 5 * 2;
+}
+
+/* Returns the largest size of the records in one frame: the largest entry, and small ones with it. */
+static inline size_t sender_records_bytes_max(const struct dgraft_config *config)
+{
+    return dgraft_record_bytes(config->entry_bytes_max) + SENDER_FRAGMENTED_BYTES;
 }
 
 /* Encodes a message's head into the first of `pieces`, and sends the frame to frame.to. */

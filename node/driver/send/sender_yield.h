@@ -12,7 +12,8 @@
 
 #include <dgraft/core.h>
 
-/* On a connection, a follower that trickles has this much in flight. Otherwise it has one fragment. */
+/* On a connection, a follower that trickles has this much in flight. Otherwise it has one fragment. At 1 Mbit/s it
+ * delays the commands by about 130 ms. */
 #define TRICKLE_BYTES ((size_t)16 * 1024)
 
 struct sender;
