@@ -4,6 +4,7 @@
 void dgraft_log_append_received(struct log *log, const struct dgraft_action_write *write,
                                 const struct log_records *records)
 {
+    /* The log already has the first `skip` entries of the frame. */
     const uint8_t *record = records->bytes;
     for (uint32_t i = 0; i < write->skip; i++) {
         record += dgraft_record_bytes(records->entries[i].payload_bytes);

@@ -26,8 +26,8 @@ struct log_cache_slot {
     const uint8_t *record;
     struct dgraft_buffer *buffer;     /* holds `record`; one reference */
     struct dgraft_proposal *proposal; /* waits for its answer; NULL: none, or answered */
-    struct dgraft_proposal
-        *gathered; /* its pieces are the payload, or the rest of it; NULL: all of it follows the header */
+    /* The proposal whose pieces are the payload, or the rest of it. NULL: all of it follows the header. */
+    struct dgraft_proposal *gathered;
 };
 
 struct log_cache {
@@ -36,7 +36,7 @@ struct log_cache {
     size_t capacity_max;
     dgraft_index first;     /* index of the first slot; first == end: none */
     dgraft_index end;       /* index after the last slot */
-    dgraft_index freed_end; /* up to here records were freed whose proposals still wait */
+    dgraft_index freed_end; /* slots before this have no records, and stay only because a proposal waits */
     size_t bytes;           /* of the buffers and payloads in use */
     size_t gathered;        /* number of slots whose payload is in its caller's memory */
 };

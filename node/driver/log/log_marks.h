@@ -21,13 +21,15 @@ struct log_marks {
     dgraft_index commit;          /* the highest commit index in the files */
 };
 
-/* Two, because an election usually takes one just before the first command. */
+/* Returns when the limit on their rate allows the next mark. It may come an interval early, so that two can follow each
+ * other: an election usually takes one just before the first command. */
 static inline dgraft_time_ns log_marks_allowed_at(const struct log_marks *marks)
 {
     return dgraft_sub_or_zero(marks->paid_until_ns, LOG_MARK_INTERVAL_NS);
 }
 
-/* Returns when the next mark is due, or UINT64_MAX. `commit` is the index that it would carry. */
+/* Returns when the next mark is due, or UINT64_MAX. `commit` is the index that it would carry. Even if no mark is
+ * wanted, a newer commit index than the files have needs one, as after a crash. */
 static inline dgraft_time_ns log_marks_due_at(const struct log_marks *marks, dgraft_index commit)
 {
     if (marks->wanted_at_ns != 0) {
@@ -49,7 +51,8 @@ static inline void log_marks_note_batch(struct log_marks *marks, dgraft_index co
     marks->commit = dgraft_max(marks->commit, commit);
 }
 
-/* A mark that was asked for early costs no more than the allowance, so the next wait is never above an interval. */
+/* Notes that a mark is planned. The debt is capped, so that even after marks that were asked for early, the next wait
+ * is never above an interval. */
 static inline void log_marks_note_mark(struct log_marks *marks, dgraft_time_ns now_ns)
 {
     const dgraft_time_ns paid_until_ns = dgraft_max(marks->paid_until_ns, now_ns) + LOG_MARK_INTERVAL_NS;

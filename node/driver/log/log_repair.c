@@ -19,6 +19,7 @@ void dgraft_log_take_repair(struct log *log, const struct dgraft_action_mend *me
     uint8_t *bytes = malloc(size);
     struct dgraft_entry *entries = malloc(mend->count * sizeof *entries);
     if (bytes == NULL || entries == NULL) {
+        /* The core waits for this write, and has no way to learn that it was dropped. */
         const struct dgraft_why why = {.text = "out of memory while entries are repaired"};
         free(bytes);
         free(entries);
@@ -40,14 +41,17 @@ void dgraft_log_take_repair(struct log *log, const struct dgraft_action_mend *me
 void dgraft_log_plan_repair(struct log *log, struct dgraft_storage_write *write)
 {
     struct log_pending_repair *repair = &log->repair;
-    if (repair->count == 0 || repair->writing || write->count > 0) {
+    if (repair->count == 0 || repair->writing) {
         return;
+    }
+    if (write->count > 0) {
+        return; /* a write has either new entries or repaired ones, so the repair waits for the next */
     }
 
     repair->writing = true;
     write->log = true;
     write->mends = true;
-    write->keep = write->last.index;
+    write->keep = write->last.index; /* a repair truncates nothing */
     write->first = repair->first;
     write->count = repair->count;
     write->records = &repair->piece;
@@ -62,6 +66,7 @@ void dgraft_log_drop_repair(struct log *log)
     log->repair = (struct log_pending_repair){.count = 0};
 }
 
+/* A repair that was not part of the write which has just ended stays for the next one. */
 void dgraft_log_end_repair(struct log *log)
 {
     if (log->repair.writing) {

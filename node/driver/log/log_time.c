@@ -6,6 +6,8 @@
 
 #include <stdlib.h>
 
+/* So the clocks gain a second in about a minute, and meanwhile timeouts by log time are 1.6 % longer. A smaller number
+ * would let them catch up sooner, and stretch those timeouts more. */
 #define SLOWER_BY_ONE_IN 64u
 
 static struct clock_reading own_clock(const struct log *log)
@@ -22,6 +24,7 @@ static dgraft_time_ns arrival_ns(const struct log *log)
     return dgraft_max(dgraft_base_clock_ns(log->base), log->base->now_ns);
 }
 
+/* An earlier time is ignored, because the log's time never falls. */
 void dgraft_log_see_time(struct log *log, uint64_t log_time_ns)
 {
     if (log_time_ns > log->log_time_ns) {
@@ -41,7 +44,7 @@ void dgraft_log_take_clock(struct log *log, dgraft_node_id from, uint64_t wall_n
     dgraft_clocks_note_peer(&log->clocks, from, (struct clock_reading){.wall_ns = wall_ns, .at_ns = arrival_ns(log)});
     const int64_t error_s = log->clocks.own_error_ns / (int64_t)NS_PER_S;
     if ((error_s != 0) == log->clock_was_reported) {
-        return;
+        return; /* only a change is logged */
     }
 
     const dgraft_node_id self = log->base->identity.node;
@@ -58,6 +61,8 @@ void dgraft_log_take_clock(struct log *log, dgraft_node_id from, uint64_t wall_n
 uint64_t dgraft_log_time_now_ns(const struct log *log)
 {
     const struct base *base = log->base;
+
+    /* A log without a time has none that could go on. A time that arrived during this turn has not aged yet. */
     const bool goes_on = log->log_time_ns != 0 && base->now_ns > log->log_time_at_ns;
     const dgraft_time_ns passed_ns = goes_on ? base->now_ns - log->log_time_at_ns : 0;
     const uint64_t continued_ns = log->log_time_ns + passed_ns - passed_ns / SLOWER_BY_ONE_IN;
@@ -69,14 +74,18 @@ uint64_t dgraft_log_stamp(struct log *log)
 {
     const uint64_t time_ns = dgraft_log_time_now_ns(log);
     if (time_ns == log->base->wall_ns) {
+        /* This node's clock may have been read well after the turn began, so its time counts from now (arrival_ns). */
         dgraft_log_see_time(log, time_ns);
-    } else if (time_ns > log->log_time_ns) { /* it was computed for the beginning of the turn */
+    } else if (time_ns > log->log_time_ns) {
+        /* The majority's time and the continued one were computed for the beginning of the turn, and count from
+         * then. */
         log->log_time_ns = time_ns;
         log->log_time_at_ns = log->base->now_ns;
     }
     return log->log_time_ns;
 }
 
+/* A host without a time of day has 0 in wall_ns, and nothing to compare with. */
 uint64_t dgraft_log_time_ahead_ns(const struct log *log)
 {
     const uint64_t time_ns = dgraft_log_time_now_ns(log);

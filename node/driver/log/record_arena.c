@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+/* Called when the last reference to a chunk is released. It is kept for reuse, unless enough are kept already. */
 static void chunk_free(struct dgraft_buffer *chunk)
 {
     struct record_arena *arena = chunk->owner;
@@ -39,6 +40,8 @@ bool dgraft_record_arena_reserve(struct record_arena *arena, size_t bytes)
         return true;
     }
 
+    /* A record must be contiguous, so the rest of the current chunk stays unused. Reusing a chunk saves an
+     * allocation. */
     struct dgraft_buffer *chunk = arena->free;
     if (chunk != NULL) {
         arena->free = chunk->next;
@@ -54,7 +57,7 @@ bool dgraft_record_arena_reserve(struct record_arena *arena, size_t bytes)
         chunk->owner = arena;
     }
 
-    dgraft_buffer_release(arena->current);
+    dgraft_buffer_release(arena->current); /* its records keep it for as long as they are needed */
     arena->current = chunk;
     arena->used = 0;
     return true;

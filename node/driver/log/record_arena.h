@@ -29,8 +29,8 @@ void dgraft_record_arena_close(struct record_arena *arena);
 /* Makes sure that `bytes` (at most chunk_bytes) can be taken next. Returns false if there is no memory. */
 bool dgraft_record_arena_reserve(struct record_arena *arena, size_t bytes);
 
-/* Fetches the memory for a small record that will follow the one at `at`. It may be beyond the chunk's end, which does
- * no harm. */
+/* Fetches the memory for a small record that will follow the one at `at`: three lines of the processor's cache hold one
+ * with a payload of about 150 bytes. It may be beyond the chunk's end, which does no harm. */
 __attribute__((always_inline)) static inline void dgraft_record_arena_prefetch(const uint8_t *at)
 {
     for (uintptr_t line = 0; line < 3; line++) {
