@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 
 import dgraft
-from dgraft import _caller_h, _feed_h, _kv_h, _replica_h
+from dgraft import _caller_h, _feed_h, _kv_h, _library, _replica_h
 from harness import TOP
 from support import Case
 
@@ -22,6 +22,12 @@ class Package(Case):
         self.assertIn(f'{folder}/libdgraft_shared.so.0', Path('/proc/self/maps').read_text())
         said = subprocess.check_output([f'{os.environ["DGRAFT_BUILD"]}/tools/raftctl/raftctl', '--version'], text=True)
         self.assertIn(importlib.metadata.version('dgraft'), said.split())
+
+    def test_each_rewriting_matches_a_message_of_the_library(self) -> None:
+        library = Path(dgraft.__file__).with_name('libdgraft_shared.so.0').read_bytes()
+        messages = [text.decode() for text in re.findall(rb'[ -~]{20,}', library) if b' ' in text]
+        for pattern, _ in _library.WORDS:
+            self.assertTrue(any(re.search(pattern, message) for message in messages), pattern)
 
     def test_the_environment_overrides_the_library(self) -> None:
         done = subprocess.run([sys.executable, '-c', 'import dgraft'], env={'DGRAFT_LIBRARY': 'missing.so'},
