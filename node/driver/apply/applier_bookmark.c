@@ -18,7 +18,9 @@
 
 #include <stdio.h>
 
-/* A stamp is the disk id with other bits from this one up (marker_files.h). Version 0.4.0 could also flip the highest. */
+/* A power failure can bring back a state that was replaced. So the bookmarks of the new state carry a *stamp* in place
+ * of the disk id, up to the highest index that the old one can have (marker_files.h). A stamp is the disk id with other
+ * bits from this one up; the 40 below still identify the disk. Version 0.4.0 could also flip the highest. */
 #define STAMP_SHIFT 40u
 
 bool dgraft_applier_has_applied(const struct applier *applier, dgraft_index index)
@@ -31,7 +33,8 @@ bool dgraft_applier_machine_ahead(const struct applier *applier)
     return applier->bookmark.position.index > applier->applied;
 }
 
-/* An entry of a later term shows that the rest of that log was never committed. */
+/* A state on disk may be newer than its bookmark, by up to all that the log held at the start. An entry of a
+ * later term shows that the rest of that log was never committed. */
 bool dgraft_applier_may_be_ahead(const struct applier *applier)
 {
     return dgraft_applier_machine_ahead(applier) ||
@@ -39,7 +42,8 @@ bool dgraft_applier_may_be_ahead(const struct applier *applier)
             dgraft_log_term_at(applier->log, applier->applied) <= applier->may_have_applied.term);
 }
 
-/* The parts of a batch share its stamp. */
+/* Returns whether the batch that ends at `position` begins at `index` or before. The parts of a batch share its
+ * stamp. */
 static bool begins_by(const struct applier *applier, struct dgraft_position position, dgraft_index index)
 {
     return position.index <= index || applier->applied < index;
@@ -56,14 +60,16 @@ struct dgraft_bookmark dgraft_applier_bookmark_at(const struct applier *applier,
                                     .log_time_ns = log_time_ns};
 }
 
-/* The state is there even if its bookmark finds no room. The next one counts then. */
+/* The state is there even if the disk is too full for its bookmark. The next one counts then. */
 void dgraft_applier_give_bookmark(struct applier *applier, struct dgraft_position position, uint64_t log_time_ns)
 {
     const struct dgraft_state_machine *machine = &applier->base->options.machine;
     const struct dgraft_bookmark bookmark = dgraft_applier_bookmark_at(applier, position, log_time_ns);
     if (machine->apply_durably == NULL) {
-        return;
+        return; /* the state is only in memory */
     }
+
+    /* The empty batch stores only the bookmark. A report that it failed is taken, so that no later batch gets it. */
     machine->apply_durably(machine->context, NULL, 0, &bookmark);
     if (machine->extension != NULL && machine->extension->rolled_back != NULL) {
         (void)machine->extension->rolled_back(machine->context, &(struct dgraft_bookmark){.cluster = 0}, NULL);
@@ -90,7 +96,7 @@ void dgraft_applier_recall_rebuilt(struct applier *applier, struct rebuilt_state
     applier->stored.handed_to = dgraft_max(rebuilt.invalid_through, applier->stored.handed_to);
 }
 
-/* The seed differs with each start. */
+/* Draws a new stamp. The seed differs with each start, and the drawn bits are never 0, which would give the disk id. */
 void dgraft_applier_stamp_state(struct applier *applier)
 {
     struct apply_stored *stored = &applier->stored;
@@ -104,24 +110,35 @@ void dgraft_applier_confirm_state(struct applier *applier)
     applier->stored.unconfirmed = false;
 }
 
+static const char *replacement_cause(const struct applier *applier)
+{
+    if (dgraft_applier_rebuilds(applier)) {
+        return "it is lost";
+    }
+    if (!dgraft_base_is_starting(applier->base)) { /* a leader has sent its snapshot */
+        return "the other members no longer have the commands that it lacks";
+    }
+    if (applier->stored.unconfirmed) {
+        return "it was lost or had diverged before this start, or was being replaced";
+    }
+    return applier->bookmark.position.index == 0 ? "it has no bookmark" : "its bookmark is older";
+}
+
 void dgraft_applier_log_replacement(const struct applier *applier, dgraft_index index)
 {
+    if (applier->base->options.machine.apply_durably == NULL) {
+        return; /* a state in memory is replaced at every start, and nothing stored is lost */
+    }
+
     char other[64] = "an empty one";
-    const char *cause =
-        dgraft_applier_rebuilds(applier)          ? "it is lost"
-        : !dgraft_base_is_starting(applier->base) ? "the other members no longer have the commands that it lacks"
-        : applier->stored.unconfirmed           ? "it was lost or had diverged before this start, or was being replaced"
-        : applier->bookmark.position.index == 0 ? "it has no bookmark"
-                                                : "its bookmark is older";
     if (index != 0) {
         (void)snprintf(other, sizeof other, "the one that was saved at entry %llu", (unsigned long long)index);
     }
-    if (applier->base->options.machine.apply_durably != NULL) {
-        dgraft_base_log(applier->base, DGRAFT_LOG_WARNING, "node %u replaces its stored state with %s, because %s",
-                        applier->base->identity.node, other, cause);
-    }
+    dgraft_base_log(applier->base, DGRAFT_LOG_WARNING, "node %u replaces its stored state with %s, because %s",
+                    applier->base->identity.node, other, replacement_cause(applier));
 }
 
+/* A bookmark says nothing about other entries. At its own, the time tells apart clusters whose terms are equal. */
 bool dgraft_applier_bookmark_fits(const struct applier *applier, struct dgraft_position position, uint64_t log_time_ns)
 {
     const struct dgraft_bookmark *bookmark = &applier->bookmark;
@@ -171,9 +188,12 @@ static enum dgraft_status refuse_short_log(const struct applier *applier, const 
                          "the directory is new or an older copy, or has lost its end",
                          (unsigned long long)applier->bookmark.position.index, directory,
                          (unsigned long long)found->last.index);
+
+    /* If the directory cannot tell whether there are other voters, the cautious advice applies. */
+    const bool may_be_only_voter = status != DGRAFT_OK || repair != START_REPAIRS_ALL;
     dgraft_why_remedy(
         why, ". ",
-        status != DGRAFT_OK || repair != START_REPAIRS_ALL
+        may_be_only_voter
             ? dgraft_sentence(
                   "No other node has this data, so keep it: put back the directory that belongs to it, or %s",
                   dgraft_words()->restore_stored)
@@ -185,7 +205,9 @@ static enum dgraft_status refuse_short_log(const struct applier *applier, const 
 
 void dgraft_applier_load_identity(struct applier *applier, const struct dgraft_found *found)
 {
-    applier->disk_id = found->made_store;
+    applier->disk_id = found->made_store; /* the current id changes when the disk forgets, and bookmarks must not */
+
+    /* Only an earlier process can have applied commands that this one does not know of, and only to a stored state. */
     if (dgraft_base_is_starting(applier->base) && dgraft_machine_starts_quickly(&applier->base->options.machine)) {
         applier->may_have_applied = found->last;
     }
@@ -198,7 +220,7 @@ enum dgraft_status dgraft_applier_check_bookmark(struct applier *applier, const 
     const dgraft_index index = bookmark->position.index;
     const char *directory = applier->base->options.directory;
     if (!dgraft_applier_machine_ahead(applier)) {
-        return DGRAFT_OK;
+        return DGRAFT_OK; /* no command will be skipped on the bookmark's word */
     }
     if (bookmark->cluster != found->identity.cluster) {
         return dgraft_why_set(
@@ -216,11 +238,13 @@ enum dgraft_status dgraft_applier_check_bookmark(struct applier *applier, const 
 
     /* The bookmark must fit the snapshot. If the snapshot is newer, it replaces the machine's state, but not that of
      * another cluster. */
-    return index == found->snapshot.position.index || (bookmark->store ^ found->made_store) << (64 - STAMP_SHIFT) == 0
-               ? DGRAFT_OK
-               : dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
-                                "the state machine's data ends with entry %llu and comes from another node's directory "
-                                "than %.200s, whose log no longer tells whether the two belong together: move the data "
-                                "away, and the node builds its own",
-                                (unsigned long long)index, directory);
+    const bool is_of_this_disk = (bookmark->store ^ found->made_store) << (64 - STAMP_SHIFT) == 0;
+    if (index == found->snapshot.position.index || is_of_this_disk) {
+        return DGRAFT_OK;
+    }
+    return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
+                          "the state machine's data ends with entry %llu and comes from another node's directory "
+                          "than %.200s, whose log no longer tells whether the two belong together: move the data "
+                          "away, and the node builds its own",
+                          (unsigned long long)index, directory);
 }

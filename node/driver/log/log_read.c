@@ -15,6 +15,8 @@ struct read_request {
     bool replays;
 };
 
+/* If the first record does not fit, the storage says how large it is, and a second attempt reads it alone. Other
+ * threads are told that the turn waits for the disk, so that they do not blame the program for a stall. */
 static enum dgraft_status read_records(const struct log *log, struct read_request request, struct bytes *buffer,
                                        struct log_read *read, struct dgraft_why *why)
 {
@@ -55,7 +57,7 @@ enum dgraft_status dgraft_log_read_header(const struct log *log, dgraft_index in
     if (status == DGRAFT_OK && dgraft_record_decode_header(buffer.bytes, read.bytes, record) != DGRAFT_ACCEPT) {
         status = DGRAFT_STATUS_DAMAGED; /* never: the storage has checked it */
     }
-    record->payload = NULL;
+    record->payload = NULL; /* it would point into the buffer */
     free(buffer.bytes);
     return status;
 }
@@ -105,6 +107,7 @@ enum dgraft_status dgraft_log_load_time(struct log *log, dgraft_index last, stru
     return status;
 }
 
+/* The cache comes first, because it also has the entries that are not written yet. */
 dgraft_term dgraft_log_term_at(const struct log *log, dgraft_index index)
 {
     const struct log_cache_slot *slot = dgraft_log_cache_at(&log->cache, index);

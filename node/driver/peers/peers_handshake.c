@@ -191,10 +191,13 @@ void dgraft_peers_handshake(struct peers *peers)
     admission->handshake_at_ns = more ? base->now_ns + dgraft_peers_timeout_ns(peers) / 4 : UINT64_MAX;
 }
 
-dgraft_time_ns dgraft_peers_ask_rtt(struct peers *peers)
+/* Returns the shortest round trip within which a majority of the members has answered; 0: too few have. */
+static dgraft_time_ns majority_rtt_ns(const struct peers *peers)
 {
     const struct dgraft_members *members = &peers->members.now;
     dgraft_time_ns rtt_ns = UINT64_MAX;
+
+    /* Each member's round trip is a candidate; 0 is unknown. With so few members, counting is simpler than sorting. */
     for (uint32_t i = 0; i < members->count; i++) {
         const dgraft_time_ns within_ns = peers->of[members->items[i].id].handshake.rtt_ns;
         uint32_t answered = 1; /* this node itself */
@@ -206,12 +209,20 @@ dgraft_time_ns dgraft_peers_ask_rtt(struct peers *peers)
             rtt_ns = within_ns;
         }
     }
+    return rtt_ns != UINT64_MAX ? rtt_ns : 0;
+}
 
+dgraft_time_ns dgraft_peers_ask_rtt(struct peers *peers)
+{
+    const struct dgraft_members *members = &peers->members.now;
+    const dgraft_time_ns rtt_ns = majority_rtt_ns(peers);
+
+    /* The answers renew the round trips for the next call. The handshake still asks members that never answered. */
     for (uint32_t i = 0; i < members->count; i++) {
         const dgraft_node_id id = members->items[i].id;
         if (id != peers->base->identity.node && peers->of[id].handshake.has_about) {
             ask_slowly(peers, id);
         }
     }
-    return rtt_ns != UINT64_MAX ? rtt_ns : 0;
+    return rtt_ns;
 }

@@ -9,9 +9,15 @@ bool dgraft_change_made(const struct dgraft_members *members, const struct dgraf
 {
     const struct dgraft_member *member = dgraft_members_find(members, change->member);
     const uint32_t roles = member != NULL ? member->roles : 0;
+
+    /* A learner that is to be promoted counts as a voter: the leader finishes that by itself. */
     const bool votes = (roles & (DGRAFT_MEMBER_VOTER | DGRAFT_MEMBER_PROMOTE)) != 0;
     const bool at = member != NULL && change->address != NULL && strcmp(member->address, change->address) == 0;
-    const bool there = at && (change->store == 0 || member->store == 0 || change->store == member->store);
+
+    /* Another disk at the same address is another node. A disk id of 0 is unknown, and fits any. */
+    const bool are_disks_known = at && change->store != 0 && member->store != 0;
+    const bool has_other_disk = are_disks_known && change->store != member->store;
+    const bool there = at && !has_other_disk;
 
     switch (change->kind) {
     case DGRAFT_CHANGE_ADD_LEARNER:
@@ -33,6 +39,7 @@ bool dgraft_change_made(const struct dgraft_members *members, const struct dgraf
 dgraft_node_set dgraft_change_lacks(const struct dgraft_core_status *leader, dgraft_node_set voters, uint64_t round,
                                     dgraft_index commit)
 {
+    /* A voter counts if it is alive since the request came, and has stored all that was committed then. */
     dgraft_node_set heard = leader->durable >= commit ? dgraft_node_set_of(leader->self) : 0;
     for (uint32_t i = 0; i < leader->peer_count; i++) {
         const struct dgraft_peer_status *peer = &leader->peers[i];
@@ -40,6 +47,8 @@ dgraft_node_set dgraft_change_lacks(const struct dgraft_core_status *leader, dgr
             heard |= dgraft_node_set_of(peer->id);
         }
     }
+
+    /* Until the change is committed, the new and the present voters each need a majority. */
     if (dgraft_node_set_majority(heard, voters) && dgraft_node_set_majority(heard, leader->membership.voters)) {
         return 0;
     }
