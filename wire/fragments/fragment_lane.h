@@ -84,6 +84,11 @@ static inline uint32_t datagram_bytes(const struct outgoing *message, uint32_t n
            dgraft_fragment_piece_bytes(message->message_bytes, message->fragment_bytes, number);
 }
 
+static inline uint32_t dgraft_lane_delivered_ring_size(const struct dgraft_lane *lane)
+{
+    return lane->is_wide ? WIDE_MESSAGES_MAX : DELIVERED_MAX;
+}
+
 /* Finds the lane of a stream and moves it to the front of the list. Returns NULL if there is none. */
 struct dgraft_lane *dgraft_lane_find(struct dgraft_fragments *fragments, uint64_t stream);
 
@@ -111,5 +116,13 @@ size_t dgraft_lane_sendable_now(struct dgraft_fragments *fragments, const struct
 /* Counts bytes that were sent against the pace. */
 void dgraft_lane_count_paced(const struct dgraft_fragments *fragments, struct dgraft_lane *lane, dgraft_time_ns now_ns,
                              size_t bytes);
+
+/* fragment_sender.c */
+
+/* Returns the size of a fragment to a peer, or to another address. */
+uint32_t dgraft_fragments_piece_bytes_to(const struct dgraft_fragments *fragments, bool peer);
+
+/* Sends as much as the window allows. */
+void dgraft_lane_send_window(struct dgraft_fragments *fragments, struct dgraft_lane *lane, dgraft_time_ns now_ns);
 
 #endif

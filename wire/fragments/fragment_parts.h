@@ -69,7 +69,7 @@ bool dgraft_fragments_is_monitor(const struct dgraft_fragments *fragments, const
 bool dgraft_fragments_is_caller(const struct dgraft_fragments *fragments, const struct dgraft_address *address);
 uint32_t dgraft_fragments_peer_count(const struct dgraft_transport *transport);
 
-/* fragment_sender.c */
+/* fragment_acks.c */
 enum dgraft_refusal dgraft_fragments_take_ack(struct dgraft_fragments *fragments, dgraft_time_ns now_ns,
                                               const struct dgraft_fragment *ack);
 void dgraft_fragments_wake_lanes(struct dgraft_fragments *fragments, dgraft_time_ns now_ns);
