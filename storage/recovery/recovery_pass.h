@@ -38,6 +38,9 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_pass_read_headers(struct dgraft_pass *
 DGRAFT_MUST_USE enum dgraft_status dgraft_pass_find_top(struct dgraft_pass *pass, size_t *top);
 DGRAFT_MUST_USE enum dgraft_status dgraft_pass_read_log(struct dgraft_pass *pass, size_t top);
 
+/* Opens a segment and switches the window to it. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_pass_open_segment(struct dgraft_pass *pass, struct dgraft_segment *segment);
+
 /* Adds the batch that was read last to the index. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_pass_index_last(struct dgraft_pass *pass);
 
