@@ -12,6 +12,8 @@
 #include "storage/log/segment_scan.h"
 #include "storage/storage_why.h"
 
+enum { INSPECT_WINDOW_BYTES = 262144 };
+
 /* A segment, as its header describes it. */
 struct dgraft_inspect_segment {
     uint64_t sequence;
@@ -99,6 +101,10 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_inspect_state(struct dgraft_inspect_pa
 /* Compares the state with what the log knows about it. A running node may have saved it since it was read, so it is
  * read again. */
 void dgraft_inspect_compare_state(struct dgraft_inspect_pass *pass, struct dgraft_state_slot best);
+
+/* Inspect the path that the pass was set up for: a directory, or a single file. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_inspect_directory(struct dgraft_inspect_pass *pass);
+DGRAFT_MUST_USE enum dgraft_status dgraft_inspect_file(struct dgraft_inspect_pass *pass, const char *path);
 
 /* Inspects a directory or file, and fills `map`, which must be empty and may be NULL. With a map, the path must be a
  * directory. */
