@@ -94,6 +94,10 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_inspect_first(struct dgraft_inspect_pa
 DGRAFT_MUST_USE enum dgraft_status dgraft_inspect_segment(struct dgraft_inspect_pass *pass,
                                                           const struct dgraft_inspect_segment *segment);
 
+/* Visits the batches and records of the segment whose file is open. Returns 0 or a negative errno. */
+DGRAFT_MUST_USE int dgraft_inspect_batches(struct dgraft_inspect_pass *pass, const char *path,
+                                           const struct dgraft_inspect_segment *segment);
+
 /* Visits the state file's slots. *best is the one in force; its refusal is ACCEPT if there is one. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_inspect_state(struct dgraft_inspect_pass *pass, const char *name,
                                                         struct dgraft_state_slot *best);
