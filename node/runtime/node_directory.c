@@ -8,6 +8,7 @@
 #include "node_parts.h"
 #include "storage/room/segment_growth.h"
 #include "wire/advice/words.h"
+#include "wire/posix/plural.h"
 
 #include <stdio.h>
 
@@ -27,8 +28,8 @@ static void log_repairs(const struct dgraft_node_options *options, const struct 
         options->sink.log(options->sink.context, DGRAFT_LOG_WARNING, text);
     }
     if (found->torn_bytes > 0) {
-        (void)snprintf(text, sizeof text, "%.200s: cut %llu bytes of a write that never finished", options->directory,
-                       (unsigned long long)found->torn_bytes);
+        (void)snprintf(text, sizeof text, "%.200s: cut %llu byte%s of a write that never finished", options->directory,
+                       (unsigned long long)found->torn_bytes, plural_s(found->torn_bytes));
         options->sink.log(options->sink.context, DGRAFT_LOG_INFO, text);
     }
 }

@@ -2,6 +2,7 @@
  * to the summary, and reports damage with the entries that it may concern. */
 #include "inspect_pass.h"
 #include "wire/posix/min_max.h"
+#include "wire/posix/plural.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -287,7 +288,8 @@ static int tell_bad(struct dgraft_inspect_pass *pass, const char *path, uint64_t
         dgraft_inspect_tell(pass, path, offset, DGRAFT_SEVERITY_NOTE,
                             pass->summary->running ? "nothing: the running node is writing it, or will cut it"
                                                    : "nothing: the next start cuts it",
-                            "a write that never finished (batch %" PRIu64 ", %" PRIu64 " bytes)", number, end - offset);
+                            "a write that never finished (batch %" PRIu64 ", %" PRIu64 " byte%s)", number, end - offset,
+                            plural_s(end - offset));
         break;
     case DGRAFT_BATCH_DAMAGED:
         if (scanned->batch.refusal == DGRAFT_REFUSAL_VERSION) {
