@@ -23,7 +23,7 @@ const char *dgraft_remedy_for_fetching(void);
 #define PUT_BACK_TEXT "put each file where it belongs"
 
 /* The end of the sentence about a refused start, before the remedy. */
-#define DGRAFT_WHY_UNCHANGED "; nothing was changed. "
+#define DGRAFT_WHY_UNCHANGED "; nothing was changed; "
 
 /* Reports that a newer version wrote a file, which is not an error in the file. Returns TOO_NEW. */
 enum dgraft_status dgraft_why_newer(struct dgraft_why *why, const char *path, uint64_t offset);

@@ -266,7 +266,11 @@ static void judge_damage(const struct verdict_builder *verdict_builder)
     if (summary->missing_count > 0) {
         append(finding->text, "; ");
         append_missing(summary, finding->text);
-        append(finding->text, " cannot be read%s", summary->missing[0].first == 1 ? ", and no snapshot has them" : "");
+        append(finding->text, " cannot be read");
+        if (summary->missing[0].first == 1) {
+            const bool is_one = summary->missing_count == 1 && summary->missing[0].last == 1;
+            append(finding->text, ", and no snapshot has %s", is_one ? "it" : "them");
+        }
     } else if (!verdict->is_file && !summary->refused && !summary->recovering) {
         append(finding->text, "; all entries can still be read");
     }

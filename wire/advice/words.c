@@ -20,6 +20,7 @@
     .key = "`key_file`", .listen = "`listen`", .listen_clients = "`listen_clients`", .timeout = "`timeout_ms`",        \
     .show_data = "`raftctl log DIR`", .servers = "`servers`", .client_key = "`key_file`",                              \
     .is_server_up = "is raftd running there", .back_up = "", .move_member = "", .tcp_with_nng = "",                    \
+    .without_udp = " (without UDP, set `carrier`)",                                                                    \
     .retry = "; the command may have been done: dgraft_replica_retry finds out"
 
 static const struct dgraft_words node_words = {
@@ -125,7 +126,7 @@ const char *dgraft_sentence(const char *format, ...)
 
 const char *dgraft_words_last_copy(void)
 {
-    return dgraft_sentence("this process may hold the last copy of the data: %skeep it running until another member "
-                           "leads and has all that this one has applied",
+    return dgraft_sentence("this process may hold the last copy of the data: %skeep it running until `raftctl status` "
+                           "says that another member has the data",
                            dgraft_words()->back_up);
 }

@@ -61,6 +61,7 @@ struct dgraft_words {
     const char *move_member;  /* after "give it another address" */
     const char *retry;        /* after the report of a command that may have been done */
     const char *tcp_with_nng; /* after the advice to listen for clients on TCP */
+    const char *without_udp;  /* after the advice to let UDP through between members */
 
     bool has_from_state; /* the program may keep its state on disk, and restore it with `from_state` */
     bool is_database;    /* it is replicated SQLite, whose state is always on disk, and moves with its directory */

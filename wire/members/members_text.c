@@ -116,8 +116,8 @@ static enum dgraft_status check_address(const struct part *part, const char *beg
     }
     if (is_anyone(begin, end)) {
         return wrong(part,
-                     "has an address that means any: write one at which the others reach the node. The node itself may "
-                     "listen on all of its addresses with %s",
+                     "has an address that means any: write one at which the others reach the node. To listen on all of "
+                     "its addresses, start the node with %s",
                      dgraft_words()->listen);
     }
 

@@ -77,9 +77,8 @@ void dgraft_peers_report_foreign(struct peers *peers, dgraft_node_id id, uint64_
 
     dgraft_base_log(peers->base, DGRAFT_LOG_ERROR,
                     "node %u has the disk id %016llx, which is not the one known of it, so its votes are ignored. If "
-                    "another node %u runs, one of them has the wrong disk: stop that one: `raftctl status` says where "
-                    "it is. Otherwise its disk was "
-                    "wiped or exchanged: remove node %u and add it again",
+                    "another node %u runs, stop the one with the wrong disk: `raftctl status` says where it is. "
+                    "Otherwise its disk was wiped or exchanged: remove node %u and add it again",
                     id, (unsigned long long)disk_id, id, id);
 }
 

@@ -181,7 +181,7 @@ class Check(Case):
             replica.submit(COMMANDS[0])
             replica.save()
             replica.submit(COMMANDS[6])
-            self.expect(Finding.NOTHING, '1 commands', Buggy, path='data')
+            self.expect(Finding.NOTHING, '1 command ', Buggy, path='data')
             self.expect(Finding.APPLY, 'hash seed', partial(Buggy, 'set'), path='data')
 
     def test_what_cannot_be_checked_is_refused(self) -> None:

@@ -60,7 +60,7 @@ expect 1 "$raftctl" snapshot --servers "$(at 3),$(at 1),$(at 2)"
 says err "$(at 3).*state has diverged"
 [ "$(grep -c 'a snapshot is begun' out)" -eq 2 ] || die "the sound members make no snapshot"
 expect 0 "$raftctl" backup sound --servers "$(at 3)"
-says out '^sound: 1 keys'
+says out '^sound: 1 key,'
 expect 0 "$raftctl" backup wrong --servers "$(at 3)" --force
 says out '^wrong: 2 keys'
 says err 'warning: .* node 3, which has diverged'
@@ -129,5 +129,5 @@ done
 says advice 'keep it running, and save its memory to a new file with --force'
 ! grep restart advice || die 'the advice would end the last copy'
 expect 0 "$raftctl" backup last --force
-says out '^last: 1 keys'
+says out '^last: 1 key,'
 expect 0 "$raftctl" restore saved --from last --accept-suspect --cluster again --node 1 --members "1=$(at 8)"

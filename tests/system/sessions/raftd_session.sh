@@ -105,7 +105,7 @@ says out 'PUT large (1048576 bytes)'
 says out 'DELETE gone'
 says out 'OPEN, for 600 s unused'
 says out 'CLOSE 4'
-says out 'PUT odd\\x1b\[2Jkey (1 bytes)'
+says out 'PUT odd\\x1b\[2Jkey (1 byte)'
 says out "1=$(at 1)"
 [ -z "$(LC_ALL=C tr -d '\n\040-\176' <out)" ] || die "inspect prints control bytes"
 tail -n 1 out | grep -q '^n1: healthy: ' || die "the last line is no verdict"

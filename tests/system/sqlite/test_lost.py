@@ -96,6 +96,11 @@ class Lost(Case):
             member.receive()
         self.assertEqual(members[2].sql("INSERT INTO t VALUES (8)", "SELECT x FROM t"), [7, 8])
 
+    def test_inspect_words_the_remedy_of_each_path_for_its_own_program(self):
+        run(RAFTCTL, "format", "store", "--node", "1", "--cluster", "store", "--members", "1=127.0.0.1:7001")
+        Path("store/state").write_bytes(b"x" * Path("store/state").stat().st_size)
+        self.assertIn("`raftctl ", run(RAFTCTL, "inspect", "m3", "store", code=1).splitlines()[-1])
+
     def test_a_member_whose_log_is_cut_short_is_replaced_as_inspect_says(self):
         segments = [path for path in Path("m3.dgraft/raft").glob("log-*") if any(path.read_bytes()[4096:4100])]
         os.truncate(max(segments), 4200)

@@ -1,5 +1,7 @@
 #include "status_rig.h"
 
+#include "tools/common/cli/cli_words.h"
+
 #include <criterion/criterion.h>
 
 struct status_view view;
@@ -10,6 +12,7 @@ char verdict[2000];
 void row(const char *server, const char *json)
 {
     struct status_row *added = &view.rows[view.count++];
+    dgraft_use_words(&cli_raftd_words); /* as raftctl does */
     *added = (struct status_row){.server = server};
     if (json != NULL) {
         added->json = json_loads(json, 0, NULL);

@@ -25,9 +25,9 @@
     .restore_diverged = "restore a `raftctl backup --force` with --accept-suspect" NO_BACKUP_TEXT,                     \
     .restore_stored = "use " RAFTCTL_RESCUE, .keep_stored = KEEP_DIRECTORY_TEXT RAFTCTL_RESCUE,                        \
     .directory_lost = "`raftctl format --replace`", .id = "--node", .members = "--members", .key = "--key",            \
-    .listen_clients = "--listen-clients", .use_udp = "--carrier udp", .timeout = "--timeout",                          \
-    .election_timeout = "--election-timeout ", .force = "--force", .back_up = "save it with `raftctl backup`, and ",   \
-    .tcp_with_nng = " (raftd with nng: in --listen-clients)"
+    .listen_clients = "--listen-clients", .use_udp = "--carrier udp", .without_udp = " (without UDP, use --carrier)",  \
+    .timeout = "--timeout", .election_timeout = "--election-timeout ", .force = "--force",                             \
+    .back_up = "save it with `raftctl backup`, and ", .tcp_with_nng = " (raftd with nng: in --listen-clients)"
 
 const struct dgraft_words cli_raftd_words = {
     OPERATOR_WORDS,
@@ -45,7 +45,7 @@ const struct dgraft_words cli_other_program_words = {
     .rescue = RAFTCTL_RESCUE ", or your program's dgraft_replica_restore or dgraft_restore",
     .listen = "`listen`",
     .show_data = "`raftctl log DIR`",
-    .at_address = " with `listen` set to its address",
+    .at_address = " (on node.h, with `listen` set to its address)",
 };
 
 /* Its members use only UDP, and take their addresses from their settings. A single one answers no raftctl. */
@@ -56,8 +56,8 @@ const struct dgraft_words cli_other_program_words = {
     .restore_diverged =                                                                                                \
         "give a `raftctl backup --force` to `" CLI_STUB_PROGRAM " restore --accept-suspect`" NO_BACKUP_TEXT,           \
     .restore_stored = "use " SQLITE_RESCUE, .keep_stored = KEEP_DIRECTORY_TEXT SQLITE_RESCUE, .use_udp = "UDP",        \
-    .timeout = "`wait_ms`", .force = "raftctl's --force", .show_data = "`raftctl log`", .at_address = "",              \
-    .back_up = "", .tcp_with_nng = "", .is_database = true
+    .without_udp = "", .timeout = "`wait_ms`", .force = "raftctl's --force", .show_data = "`raftctl log`",             \
+    .at_address = "", .back_up = "", .tcp_with_nng = "", .is_database = true
 
 const struct dgraft_words cli_sqlite_setting_words = {
     OPERATOR_WORDS,

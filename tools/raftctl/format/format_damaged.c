@@ -8,6 +8,7 @@
 #include "tools/common/cli/cli_escape.h"
 #include "tools/common/kv/kv_snapshot.h"
 #include "tools/raftctl/input/input_files.h"
+#include "wire/posix/plural.h"
 
 #include <dgraft/stored_state.h>
 #include <errno.h>
@@ -190,8 +191,8 @@ void format_damaged_print(const struct format_damaged *damaged)
     const bool one = damaged->missing.doubtful == 1;
     const char *path = cli_escape_text(damaged->snapshot, escaped, sizeof escaped);
     if (damaged->intact > 0) {
-        (void)printf("  %s is damaged: %" PRIu64 " of its %" PRIu64 " keys are certainly intact, and saved%s\n", path,
-                     damaged->intact, damaged->keys,
+        (void)printf("  %s is damaged: %" PRIu64 " of its %" PRIu64 " key%s %s certainly intact, and saved%s\n", path,
+                     damaged->intact, damaged->keys, plural_s(damaged->keys), plural(damaged->intact, "is", "are"),
                      damaged->intact < damaged->keys ? "; the others may be missing" : "");
     } else if (damaged->snapshot[0] != '\0') {
         (void)printf("  %s is damaged, and no intact checksum covers any of its keys: they may be missing\n", path);

@@ -185,6 +185,7 @@ static bool show_one(const struct arguments *arguments, const char *path)
 static bool inspect_path(struct arguments *arguments, const char *path)
 {
     struct input input;
+    dgraft_use_words(&cli_raftd_words); /* the last path may have been another program's */
     const bool opened = input_open(path, &input);
     bool healthy = opened;
     if (!opened) {

@@ -8,6 +8,7 @@
 #include "storage/archive/archive_files.h"
 #include "tools/common/point/point_report.h"
 #include "tools/sqlite/member/sql_link.h"
+#include "wire/posix/plural.h"
 
 #include <dgraft/restore.h>
 #include <errno.h>
@@ -278,8 +279,8 @@ static bool use_stored(struct conversion *job, const struct sql_state *stored, u
     struct sql_why why;
     sql_explain(&why,
                 "the member's database file is used, because it is whole, and has %" PRIu64
-                " commits that the log does not give. Any later ones are left out",
-                stored->ledger.version - logged);
+                " commit%s that the log does not give. Any later ones are left out",
+                stored->ledger.version - logged, plural_s(stored->ledger.version - logged));
     sql_log(SQLITE_WARNING, stored->directory, why.text);
     sql_machine_close(&job->machine);
     sql_target_clear(&job->target);

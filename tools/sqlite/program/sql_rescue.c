@@ -3,6 +3,7 @@
 #include "sql_replay.h"
 #include "storage/names/file_names.h"
 #include "tools/sqlite/member/sql_sibling.h"
+#include "wire/posix/plural.h"
 
 #include <dgraft/verdict.h>
 #include <fcntl.h>
@@ -96,9 +97,9 @@ void sql_rescue_warn(const char *directory, uint32_t counter)
             sql_log(SQLITE_WARNING, directory, why.text);
         } else if (found.value > counter) {
             sql_explain(&why,
-                        "%" PRIu32 " later commits are left out. The file `%s` has them, but may be damaged or hold "
+                        "%" PRIu32 " later %s left out. The file `%s` has more, but may be damaged or hold "
                         "half a transaction: check a copy of it, and `" SQL_PROGRAM " import` that",
-                        found.value - counter, names[i]);
+                        found.value - counter, plural(found.value - counter, "commit is", "commits are"), names[i]);
             sql_log(SQLITE_WARNING, directory, why.text);
         }
     }

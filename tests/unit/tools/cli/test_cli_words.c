@@ -33,9 +33,9 @@ Test(words, are_complete_and_name_only_what_their_reader_has)
     expect_without(&cli_raftd_words, (const char *[]){"dgraft_", "dgraft-sqlite", "`listen`", NULL});
     expect_without(&cli_other_program_words, (const char *[]){"dgraft-sqlite", "raftctl list", NULL});
     expect_without(&cli_sqlite_setting_words,
-                   (const char *[]){"dgraft_", "raftctl format", "raftctl restore", "--listen", NULL});
+                   (const char *[]){"dgraft_", "raftctl format", "raftctl restore", "--listen", "carrier", NULL});
     expect_without(&cli_sqlite_option_words,
-                   (const char *[]){"dgraft_", "raftctl format", "raftctl restore", "`listen`", NULL});
+                   (const char *[]){"dgraft_", "raftctl format", "raftctl restore", "`listen`", "carrier", NULL});
 }
 
 Test(words, are_those_of_a_node_until_a_replica_is_used)
