@@ -30,9 +30,12 @@ static void take_write(struct dgraft_driver *driver, const struct dgraft_action_
         return; /* it changes no entries, only the term or the vote */
     }
 
+    /* The entries after `keep` are truncated, if there are any. A state on disk may include one of them, and must then
+     * be preserved and rebuilt. Their proposals end as UNKNOWN, because another leader may yet commit them. */
     dgraft_applier_note_truncation(&driver->applier, write->keep);
     dgraft_proposals_overwrite_after(&driver->requests, write->keep);
 
+    /* Only a leader appends entries of its own, and it measures how long they take to be committed and applied. */
     const bool originate_here = write->entry_term != 0; /* received entries carry their own terms */
     if (originate_here) {
         const struct append_mark appended = {write->keep + 1, write->keep + write->count, driver->base.now_ns};

@@ -11,7 +11,7 @@ static bool can_apply(const struct dgraft_driver *driver, const struct dgraft_co
         return false; /* a rebuild or a repair comes first */
     }
     if (applier->keeps_slot || driver->snapshotter.making.saving != NULL) {
-        return false; /* a snapshot may come first */
+        return false; /* applying may pause for a snapshot, or keep a place in the session table free for one */
     }
     if (applier->retry_at_ns > driver->base.now_ns || applier->unstored_batch.at_ns > driver->base.now_ns) {
         return false; /* the applier has set a time for its next attempt */

@@ -31,7 +31,7 @@ static const char *key_refusal_text(const struct dgraft_address *source, const s
                : "a callers' key allows only commands, queries and events: use the clients' key";
 }
 
-/* Returns whether a monitor or a caller may send this frame. Otherwise refuses it, and says why if it is a request. */
+/* These keys are only for requests, so any other frame is refused. Only a request can be told why. */
 bool dgraft_driver_admit_restricted(struct dgraft_driver *driver, const struct dgraft_frame *frame,
                                     const struct dgraft_address *source)
 {
@@ -62,7 +62,8 @@ void dgraft_driver_take_request(struct dgraft_driver *driver, const struct dgraf
         }
     }
 
-    /* The reader of a backup would take a long silence for a stall. Its request still gets its real answer later. */
+    /* Requests wait while the program saves its state, and the reader of a backup would take that silence for a stall.
+     * So it is told BUSY as long as the save writes bytes. Its request still gets its real answer later. */
     if (request->request.kind == DGRAFT_ADMIN_BACKUP && dgraft_applier_save_advances(&driver->applier)) {
         dgraft_sender_answer_now(&driver->sender, request, DGRAFT_CLIENT_BUSY, "");
     }

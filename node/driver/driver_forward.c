@@ -34,7 +34,8 @@ static void update_early_commit(struct dgraft_driver *driver, dgraft_node_id id)
     }
 }
 
-/* A follower may report a lack of space while the leader still writes its commands. */
+/* A follower may report a lack of space while the leader still writes its commands. It must then lose the early commit
+ * before the leader announces those entries. */
 static void recheck_early_committers(struct dgraft_driver *driver)
 {
     if (driver->log.durable + 1 == driver->log.cache.end) {
@@ -45,6 +46,7 @@ static void recheck_early_committers(struct dgraft_driver *driver)
     }
 }
 
+/* The items are the commands that a member has forwarded. The core gets them as proposals. */
 static void append_items(struct dgraft_driver *driver, dgraft_node_id from, const struct dgraft_forward *forward)
 {
     struct dgraft_event event;
@@ -67,6 +69,7 @@ static void end_commands_if_inactive(struct dgraft_driver *driver)
 
     const enum driver_participation participation = dgraft_driver_participation(driver);
     if (participation != PARTICIPATION_ACTIVE) {
+        /* Commands that were sent end as UNKNOWN. The reason is for those that were not. */
         dgraft_forwarder_give_up(&driver->forwarder, participation == PARTICIPATION_REMOVED ? DGRAFT_OUTCOME_NOT_LEADER
                                                                                             : DGRAFT_OUTCOME_DISK);
     }
@@ -116,6 +119,7 @@ void dgraft_driver_append_forwarded(struct dgraft_driver *driver)
     dgraft_forwarder_acknowledge(&driver->forwarder);
 }
 
+/* Held commands are those for which the log had no space when they arrived. */
 void dgraft_driver_append_held(struct dgraft_driver *driver, dgraft_node_id from)
 {
     struct dgraft_forward held;
@@ -150,8 +154,12 @@ void dgraft_driver_take_forward(struct dgraft_driver *driver, const struct dgraf
         return;
     }
 
+    /* Only the leader can append commands, and only its acknowledgement counts. Any other frame is ignored. */
     if (header->type == DGRAFT_FRAME_FORWARD && driver->base.leads) {
+        /* A follower that is far behind is sent its entries more slowly. This one may lack more before that happens,
+         * because its calls wait until it has caught up. */
         dgraft_sender_yield_note_waiting(&driver->sender, header->from);
+
         const bool is_new_stream =
             dgraft_forwarder_follow_stream(&driver->forwarder, header->from, frame->forward.stream);
         if (is_new_stream) { /* the offsets of frames that were kept for the old one mean nothing in it */

@@ -41,7 +41,9 @@ void dgraft_driver_watch_fitness(struct dgraft_driver *driver)
             dgraft_driver_step(driver, &event);
         }
     }
-    if (dgraft_snapshotter_long_tail_event(&driver->snapshotter, &event)) { /* a longer tail begins or ends */
+
+    /* A state on disk or an archiver gets a longer tail, but only while the disk has space to spare. */
+    if (dgraft_snapshotter_long_tail_event(&driver->snapshotter, &event)) {
         dgraft_driver_step(driver, &event);
     }
 

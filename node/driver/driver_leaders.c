@@ -197,6 +197,8 @@ void dgraft_driver_prefer_leaders(struct dgraft_driver *driver)
     struct dgraft_core_status core;
     dgraft_node_set partners = 0;
     dgraft_core_status(driver->core, &core);
+
+    /* A term has one leader at most, so a new term with a known leader is a new leadership. */
     if (core.leader != 0 && core.term != driver->leaders.term) {
         note_leadership(driver, &core);
     }
@@ -216,7 +218,8 @@ void dgraft_driver_prefer_leaders(struct dgraft_driver *driver)
     dgraft_peers_intend_handover(&driver->peers, partners);
 }
 
-/* Such a member may ignore votes. A start time of 0 is unknown. */
+/* A process that has just started may not know yet from which addresses the others send, and would ignore their votes.
+ * A start time of 0 is unknown. */
 static bool has_just_started(const struct dgraft_driver *driver, dgraft_node_id id)
 {
     const dgraft_time_ns started_ns = dgraft_peers_started_at(&driver->peers, id);
@@ -253,6 +256,8 @@ void dgraft_driver_report_leaders(const struct dgraft_driver *driver, struct dgr
 {
     const struct dgraft_leaders *list = &driver->leaders.list;
     status->leaders = *list;
+
+    /* A leader that is not in the list only stands in. Its rank is the list's length. */
     status->stands_in =
         list->count > 0 && status->core.leader != 0 && dgraft_leaders_rank(list, status->core.leader) == list->count;
 }

@@ -39,7 +39,7 @@ static bool waits_for_successor(struct dgraft_driver *driver)
 {
     struct driver_leaving *leaving = &driver->leaving;
     if (leaving->transferred && driver->base.now_ns >= leaving->until_ns) {
-        return false;
+        return false; /* no voter has taken over in time, so the node closes without a successor */
     }
     if (driver->base.leads && !is_transferring(driver)) {
         struct dgraft_event event = {.kind = DGRAFT_EVENT_TRANSFER,

@@ -99,7 +99,8 @@ void dgraft_driver_step_message(struct dgraft_driver *driver, const struct dgraf
     struct dgraft_event event = {.kind = DGRAFT_EVENT_RECEIVE, .u.receive = *message};
     const bool is_append = message->type == DGRAFT_MESSAGE_APPEND;
 
-    /* A chunk with `given` is not a leader's: it repairs this node's damaged log, and no pause applies to it. */
+    /* During a pause the leader's chunks are dropped, as its entries are. A chunk with `given` is not a leader's: it
+     * repairs this node's damaged log, and no pause applies to it. */
     const bool is_leaders_chunk =
         message->type == DGRAFT_MESSAGE_SNAPSHOT_CHUNK && message->u.snapshot_chunk.given == 0;
     if (is_leaders_chunk && pauses_storing(driver, frame->header.from)) {
@@ -122,6 +123,8 @@ void dgraft_driver_step_message(struct dgraft_driver *driver, const struct dgraf
         step_early_chunks(driver);
         dgraft_snapshotter_keep_early(&driver->snapshotter, message, &taken.records);
     }
+
+    /* The snapshotter keeps a window of chunks in flight, and an acknowledgement makes space in it for more. */
     if (message->type == DGRAFT_MESSAGE_SNAPSHOT_ACK) {
         dgraft_snapshotter_take_ack(&driver->snapshotter, message);
     }
@@ -180,6 +183,8 @@ void dgraft_driver_take_message(struct dgraft_driver *driver, struct dgraft_fram
         dgraft_health_notice_fatal(&driver->base, &why);
         return;
     }
+
+    /* The core would campaign at once, so a node declines a transfer by dropping the message. */
     if (frame->message.type == DGRAFT_MESSAGE_TIMEOUT_NOW && declines_takeover(driver)) {
         driver->counts.frames_received++;
         return;

@@ -21,7 +21,7 @@
 /* A follower counts as heard for so many heartbeat intervals, so that one late answer drops no requests. */
 #define HEARD_HEARTBEATS 2u
 
-/* A larger payload may have come in fragments, which have been acknowledged. */
+/* Larger requests are never dropped: they may have come in fragments, which have been acknowledged. */
 #define DROPPED_BYTES_MAX 1024u
 
 /* Returns whether every client that waits repeats this request. Only those are dropped: operators and members send few,
@@ -116,6 +116,7 @@ void dgraft_driver_overload_end(struct driver_overload *overload, struct driver_
         overload->since_ns = now_ns; /* if an overload follows, it begins with this turn */
     }
 
+    /* `intake` has a transport's count only if a limit has stopped the receiving, and 0 if it was emptied. */
     const bool socket_has_more = intake.socket != 0;
     const bool mostly_requests = 2 * overload->requests > intake.socket;
     const bool requests_are_left = intake.clients != 0;

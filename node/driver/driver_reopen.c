@@ -82,8 +82,8 @@ static enum dgraft_status restart_storage(struct dgraft_driver *driver, struct d
 
     /* A storage that has lost its term, vote or log tail continues under a new disk id, `successor`, and catches up
      * from the other voters. The only voter has none, so it gives no such id: the storage then refuses to open, and
-     * changes nothing. That does not apply to a node that is joining, and whose log so far names an earlier disk
-     * with its id. */
+     * changes nothing. But the log of a node that is joining may so far name an earlier disk with its id as the only
+     * voter. dgraft_found_means is false then. */
     dgraft_storage_found(driver->log.storage, &before);
     const bool is_only_voter = (members->voters | members->outgoing) == dgraft_node_set_of(driver->base.identity.node);
     if (is_only_voter && dgraft_found_means(&before, members)) {
@@ -109,7 +109,8 @@ static enum dgraft_status restart_storage(struct dgraft_driver *driver, struct d
     return started;
 }
 
-/* As restart_storage. If data is missing from the directory, a new process would not find it either. */
+/* Calls restart_storage, and classifies its failure. If data is missing from the directory, a new process would not
+ * find it either, so the node halts with its files lost, for which a restart is no remedy. */
 static enum dgraft_status open_again(struct dgraft_driver *driver, struct dgraft_why *why)
 {
     const enum dgraft_status status = restart_storage(driver, why);
@@ -206,6 +207,8 @@ void dgraft_driver_reopen(struct dgraft_driver *driver)
 void dgraft_driver_resume(struct dgraft_driver *driver)
 {
     struct dgraft_why why = {.text = ""};
+
+    /* No other thread may be using the storage when it is closed. */
     if (!dgraft_driver_files_idle(driver) || !dgraft_health_tracker_may_resume(&driver->health_tracker)) {
         return;
     }

@@ -129,6 +129,7 @@ dgraft_time_ns dgraft_chores_find_deadline(const struct dgraft_driver *driver)
     return resumes ? dgraft_min(at, driver->health_tracker.stop.resume_at_ns) : at;
 }
 
+/* Only the chores begin a snapshot, so `entries_max` ends at the entry at which `snapshot_every` asks for one. */
 void dgraft_chores_note_done(struct dgraft_driver *driver)
 {
     driver->chores = (struct driver_chores){
@@ -173,6 +174,8 @@ bool dgraft_chores_are_due(const struct dgraft_driver *driver)
 {
     const struct driver_chores *chores = &driver->chores;
     const dgraft_time_ns now_ns = driver->base.now_ns;
+
+    /* Routine ends if anything unusual has happened since the last chores, or if those have left the node unsettled. */
     if (!dgraft_driver_is_routine(driver) || now_ns >= chores->deadline_ns || chores_are_requested(driver)) {
         return true;
     }
@@ -184,7 +187,8 @@ bool dgraft_chores_are_due(const struct dgraft_driver *driver)
         return true;
     }
 
-    /* If they will soon be due, they take a turn in which they delay no command. */
+    /* If they will soon be due, they take a turn in which they delay no command. So does a REPORT to the other members,
+     * whose deadline is a little after `report_at_ns` for that purpose. */
     const bool nears_limit = passed_ns >= two_thirds(interval_ns(driver)) || entries >= two_thirds(ENTRIES_MAX) ||
                              bytes >= two_thirds(BYTES_MAX);
     const bool is_near = nears_limit || now_ns >= driver->applier.checkpoints.report_at_ns;

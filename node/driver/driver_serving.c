@@ -25,6 +25,7 @@ static dgraft_time_ns silence_since(const struct base *base, dgraft_time_ns hear
     return dgraft_sub_or_zero(base->now_ns, heard_at_ns + paused_ns);
 }
 
+/* The core's times are monotonic, but the caller needs log time. So each silence is subtracted from the log time. */
 void dgraft_driver_heard_times(const struct dgraft_driver *driver, uint64_t earliest_ns,
                                uint64_t times_ns[DGRAFT_NODE_ID_MAX + 1])
 {
