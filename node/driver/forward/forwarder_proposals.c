@@ -25,7 +25,7 @@ static bool answer_proposal(struct driver_command *command, const struct dgraft_
     forwarder->proposals.free = forwarded;
     forwarder->proposals.in_use--;
     dgraft_proposals_end(forwarder->requests, forwarded->proposal, answer);
-    return true;
+    return true; /* a proposal cannot be withdrawn, so its answer always reaches the program */
 }
 
 static void take_proposal(struct forwarder *forwarder, struct dgraft_proposal *proposal)

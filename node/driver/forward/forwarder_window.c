@@ -26,6 +26,8 @@ enum { HALF = 5, AFTER_ONE_LOSS = 7 };
  * how far one delayed frame misleads the timer. */
 #define RTT_GROWTH 8u
 
+/* A new leader or term knows nothing of the stream, and the path may be another. So every item is sent again, also
+ * those that went in fragments, and the measurements begin anew. */
 void dgraft_forwarder_restart(struct forwarder *forwarder)
 {
     struct forward_stream *stream = &forwarder->stream;
@@ -44,6 +46,8 @@ void dgraft_forwarder_restart(struct forwarder *forwarder)
     }
 }
 
+/* An acknowledged or applied item shows that the leader works. So the timeout begins anew, and a pause after BUSY
+ * ends. */
 void dgraft_forwarder_note_progress(struct forwarder *forwarder)
 {
     forwarder->stream.due_at_ns = 0;
@@ -171,6 +175,8 @@ static void adapt_window(struct forwarder *forwarder, uint64_t bytes, dgraft_tim
 void dgraft_forwarder_take_ack(struct forwarder *forwarder, const struct dgraft_forward *ack)
 {
     struct forward_stream *stream = &forwarder->stream;
+
+    /* The leader echoes the send time together with two flags that this node has set in it. */
     const dgraft_time_ns sent_at_ns = ack->sent_at_ns & ~(DGRAFT_FORWARD_ASKS | DGRAFT_FORWARD_COMMITS_EARLY);
     if (ack->stream != forwarder->base->options.fragment_seed) {
         return; /* it is for an earlier process of this node: the seed is drawn at each start */
@@ -186,7 +192,7 @@ void dgraft_forwarder_take_ack(struct forwarder *forwarder, const struct dgraft_
         adapt_window(forwarder, dgraft_min(bytes, stream->window), sent_at_ns);
         dgraft_forwarder_note_progress(forwarder);
         stream->acked = ack->offset;
-        stream->pipelines = ack->keeps_early;
+        stream->pipelines = ack->keeps_early; /* such a leader keeps a frame that overtakes fragments */
         skip_delivered(stream);
     }
 
@@ -230,7 +236,7 @@ static void time_out(struct forwarder *forwarder)
         return; /* a leader's own items cannot be lost, so the timeout only ends a pause */
     }
 
-    dgraft_peers_leader_overdue(forwarder->peers);
+    dgraft_peers_leader_overdue(forwarder->peers); /* probes whether the leader's process still runs */
 
     /* Acknowledged items only wait for their commit, and fragments repeat their own losses. */
     if (unacked_bytes(forwarder) > 0 && !fragments_under_way(forwarder)) {

@@ -39,7 +39,8 @@ bool dgraft_change_made(const struct dgraft_members *members, const struct dgraf
 dgraft_node_set dgraft_change_lacks(const struct dgraft_core_status *leader, dgraft_node_set voters, uint64_t round,
                                     dgraft_index commit)
 {
-    /* A voter counts if it is alive since the request came, and has stored all that was committed then. */
+    /* A voter counts if it is alive since the request came, and has stored all that was committed then. Rounds
+     * of heartbeats show the former, and times would not: an answer may arrive long after its sender has died. */
     dgraft_node_set heard = leader->durable >= commit ? dgraft_node_set_of(leader->self) : 0;
     for (uint32_t i = 0; i < leader->peer_count; i++) {
         const struct dgraft_peer_status *peer = &leader->peers[i];

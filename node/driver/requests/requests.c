@@ -33,6 +33,7 @@ void dgraft_requests_take_outcome(struct requests *requests, const struct dgraft
     }
 }
 
+/* The storage is about to be opened again, so the proposals and reads that depend on the old log cannot complete. */
 void dgraft_requests_reset(struct requests *requests)
 {
     dgraft_proposals_drop(requests);
@@ -74,6 +75,8 @@ bool dgraft_requests_have_operation(const struct requests *requests)
 dgraft_time_ns dgraft_requests_wake_at(const struct requests *requests)
 {
     const struct pending_reads *reads = &requests->reads;
+
+    /* A request that a turn can serve, in the inbox or left by the last turn, needs that turn at once. */
     if (dgraft_inbox_waits(requests)) {
         return 0;
     }

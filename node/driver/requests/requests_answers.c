@@ -45,6 +45,7 @@ void dgraft_proposals_overwrite_after(struct requests *requests, dgraft_index ke
     }
 }
 
+/* This node will not apply these entries, but other members may have them and commit them. So they are UNKNOWN. */
 void dgraft_proposals_give_up_after(struct requests *requests, dgraft_index durable)
 {
     const struct log_cache *cache = &requests->log->cache;
@@ -62,6 +63,8 @@ void dgraft_proposals_give_up_after(struct requests *requests, dgraft_index dura
 void dgraft_proposals_close(struct requests *requests)
 {
     struct log_cache *cache = &requests->log->cache;
+
+    /* Queued proposals are in no log, so it is safe to refuse them. */
     (void)dgraft_proposals_take_in(requests);
     for (struct dgraft_proposal *proposal = pop_proposal(&requests->proposals.queue); proposal != NULL;
          proposal = pop_proposal(&requests->proposals.queue)) {

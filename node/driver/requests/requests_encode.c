@@ -107,6 +107,9 @@ static void encode_plain(struct requests *requests, const struct dgraft_action_w
 
     (void)dgraft_record_arena_take(&requests->log->arena, (size_t)(at - begin), &chunk);
     dgraft_log_cache_pushed(&requests->log->cache, count, chunk);
+
+    /* `released` is the program's code. In a loop of its own it runs only after the record arena and the log cache have
+     * counted the new records. */
     for (uint32_t i = 0; i < count; i++) {
         dgraft_proposals_release(requests, group[i]);
     }
@@ -116,6 +119,8 @@ void dgraft_proposals_encode(struct requests *requests, const struct dgraft_acti
 {
     struct pending_proposals *proposals = &requests->proposals;
     const uint64_t log_time_ns = dgraft_log_stamp(requests->log);
+
+    /* The core may have accepted only the front of the group. The rest is refused by an outcome (requests_group.c). */
     const uint32_t plain = dgraft_min32(proposals->plain_count, write->count);
     assert(write->skip == 0 && write->first == requests->log->cache.end);
     if (plain > 0) {

@@ -83,6 +83,9 @@ static bool add_to_group(struct requests *requests, struct dgraft_proposal *prop
 {
     struct pending_proposals *proposals = &requests->proposals;
     struct dgraft_buffer *copy = NULL;
+
+    /* A large payload is read in place only if the program has set `released`, to learn when its bytes are free again.
+     * Otherwise it needs a buffer, which is allocated now, while the proposal can still be refused. */
     if (is_copied(requests, proposal, bytes)) {
         copy = dgraft_buffer_new(dgraft_record_bytes((uint32_t)bytes));
         if (copy == NULL) {
@@ -158,6 +161,8 @@ static bool reserve_group(struct requests *requests, size_t arena_bytes)
 bool dgraft_proposals_next_event(struct requests *requests, struct proposal_round *round, struct dgraft_event *event)
 {
     struct pending_proposals *proposals = &requests->proposals;
+
+    /* While a leader's log has no space, it holds the proposals back: they stay queued, and so keep their order. */
     while (round->left > 0 && round->budget > 0 && !dgraft_log_holds_proposals(requests->log)) {
         /* A whole group could take the disk space of the next snapshot, so it gets only as much of the budget as the
          * log may still grow. A follower needs no limit: its core refuses the group, and names the leader. */
@@ -170,7 +175,8 @@ bool dgraft_proposals_next_event(struct requests *requests, struct proposal_roun
             continue; /* all that were taken are answered or set aside */
         }
 
-        /* A log without space holds proposals back only for a while. If this one has none, that time is over. */
+        /* A log without space holds proposals back only for a while. If this one has none, that time is over.
+         * Nothing was withheld then, so that there is a group to refuse. */
         if (room == 0 || !reserve_group(requests, bytes)) {
             refuse_group(requests, 0, proposals->group_count, DGRAFT_OUTCOME_BUSY, 0);
             continue;
@@ -207,7 +213,8 @@ void dgraft_proposals_take_outcome(struct requests *requests, const struct dgraf
         return;
     }
 
-    /* Another leader may still commit these entries, so they must not be answered as refused. */
+    /* Another leader may still commit these entries, so they must not be answered as refused. An entry without a slot
+     * has left the log cache, so its proposal is answered already. */
     for (dgraft_index index = outcome->first; index <= outcome->last; index++) {
         struct log_cache_slot *slot = dgraft_log_cache_at(&requests->log->cache, index);
         if (slot != NULL) {

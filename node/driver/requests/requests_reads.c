@@ -88,6 +88,7 @@ enum dgraft_status dgraft_reads_submit(struct requests *requests, struct dgraft_
     return status;
 }
 
+/* Only the heartbeats mattered, not the result. Without `ready`, the read is free for dgraft_reads_begin_round. */
 static void round_ended(void *context, enum dgraft_status status, dgraft_node_id leader)
 {
     struct dgraft_read *read = context;
@@ -233,6 +234,8 @@ static void end_stepped_reads(struct requests *requests, enum dgraft_status stat
     }
 }
 
+/* The storage is about to be opened again. NOT_LEADER makes the clients ask another node. Queued reads can stay,
+ * because the core has not seen them. */
 void dgraft_reads_drop(struct requests *requests)
 {
     end_stepped_reads(requests, DGRAFT_STATUS_NOT_LEADER);

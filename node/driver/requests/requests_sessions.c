@@ -106,14 +106,14 @@ bool dgraft_proposals_set_verdict(enum session_verdict verdict, const struct ses
 {
     switch (verdict) {
     case SESSION_FRESH:
-        return false;
+        return false; /* the only verdict that is not final: the command may be in the log, and not applied yet */
     case SESSION_DONE:
         reply->fate = DGRAFT_PROPOSAL_COMMITTED;
         reply->position = done->position;
         reply->repeated = true;
         reply->remembered = &done->answer;
         return true;
-    case SESSION_FORGOTTEN:
+    case SESSION_FORGOTTEN: /* the sequence is too far behind the session's newest to know its result */
         reply->fate = DGRAFT_PROPOSAL_FORGOTTEN;
         return true;
     case SESSION_NONE:

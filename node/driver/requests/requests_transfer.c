@@ -56,7 +56,7 @@ static bool awaits_target(const struct pending_transfer *transfer, const struct 
             return core->peers[i].voter && core->peers[i].answered_round <= transfer->round;
         }
     }
-    return false;
+    return false; /* the target is no peer: it is this node, no member, or 0, which lets the core choose */
 }
 
 bool dgraft_transfer_next_event(struct requests *requests, struct dgraft_event *event)
@@ -89,6 +89,7 @@ bool dgraft_transfer_next_event(struct requests *requests, struct dgraft_event *
     return false;
 }
 
+/* The driver also starts transfers of its own, and no request waits for their outcomes. */
 void dgraft_transfer_take_outcome(struct requests *requests, const struct dgraft_action_outcome *outcome)
 {
     if (requests->transfer.asked != NULL && requests->transfer.id == outcome->id) {

@@ -123,7 +123,7 @@ static bool decide_oldest(struct requests *requests, dgraft_index applied, uint3
     upgrades->asking = proposal->next;
     if (poll == VERSION_POLL_PASSED) {
         approve_upgrade(requests, proposal);
-    } else {
+    } else { /* a member is too old for the version, or has stayed silent */
         const struct dgraft_proposal_answer refusal = {
             .fate = DGRAFT_PROPOSAL_REFUSED, .reason = DGRAFT_OUTCOME_INVALID, .leader = self};
         dgraft_proposals_end(requests, proposal, &refusal);
