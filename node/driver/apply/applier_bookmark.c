@@ -42,8 +42,8 @@ bool dgraft_applier_may_be_ahead(const struct applier *applier)
             dgraft_log_term_at(applier->log, applier->applied) <= applier->may_have_applied.term);
 }
 
-/* Returns whether the batch that ends at `position` begins at `index` or before. The parts of a batch share its
- * stamp. */
+/* Returns whether the batch that ends at `position` begins at `index` or before. The parts of a batch share its stamp.
+ * A batch of commands begins after `applied`; an empty one, as for a snapshot, has only its position. */
 static bool begins_by(const struct applier *applier, struct dgraft_position position, dgraft_index index)
 {
     return position.index <= index || applier->applied < index;
@@ -78,6 +78,8 @@ void dgraft_applier_give_bookmark(struct applier *applier, struct dgraft_positio
     applier->stored.handed_to = dgraft_max(position.index, applier->stored.handed_to);
 }
 
+/* The state is lost at a start, so its bookmark means nothing. It may have had any up to `last`, the end of the log, so
+ * the new stamp must reach that far. */
 void dgraft_applier_invalidate_bookmark(struct applier *applier, dgraft_index last)
 {
     applier->bookmark = (struct dgraft_bookmark){.cluster = 0};
@@ -90,6 +92,7 @@ void dgraft_applier_defer_empty_marker(struct applier *applier)
     applier->stored.owes_empty_marker = true;
 }
 
+/* The next stamp must also cover the bookmarks of the states that were replaced before this start. */
 void dgraft_applier_recall_rebuilt(struct applier *applier, struct rebuilt_state rebuilt)
 {
     applier->stored.rebuilt = rebuilt;
@@ -102,7 +105,7 @@ void dgraft_applier_stamp_state(struct applier *applier)
     struct apply_stored *stored = &applier->stored;
     const uint64_t drawn = 1 + (applier->base->options.fragment_seed + stored->stamps++) % (UINT64_MAX >> STAMP_SHIFT);
     stored->rebuilt = (struct rebuilt_state){stored->handed_to, applier->disk_id ^ drawn << STAMP_SHIFT};
-    stored->unconfirmed = true;
+    stored->unconfirmed = true; /* until the replacement is confirmed, a start would repeat it */
 }
 
 void dgraft_applier_confirm_state(struct applier *applier)
@@ -207,7 +210,8 @@ void dgraft_applier_load_identity(struct applier *applier, const struct dgraft_f
 {
     applier->disk_id = found->made_store; /* the current id changes when the disk forgets, and bookmarks must not */
 
-    /* Only an earlier process can have applied commands that this one does not know of, and only to a stored state. */
+    /* Only an earlier process can have applied commands that this one does not know of, and only to a stored state.
+     * A machine starts quickly if it has both `apply_durably` and an extension. */
     if (dgraft_base_is_starting(applier->base) && dgraft_machine_starts_quickly(&applier->base->options.machine)) {
         applier->may_have_applied = found->last;
     }

@@ -27,7 +27,7 @@ static bool is_outdated(const struct applier *applier)
 static bool is_renewal_due(const struct applier *applier)
 {
     if (!dgraft_machine_starts_quickly(&applier->base->options.machine)) {
-        return false; /* its starts do not use the cache */
+        return false; /* only a machine that can skip the snapshot at a start uses the cache */
     }
     if (dgraft_applier_rebuilds(applier) || dgraft_applier_has_unstored_batch(applier)) {
         return false; /* the stored state is being replaced, or is behind the sessions */

@@ -255,6 +255,9 @@ static bool take_entry(struct applier *applier, struct apply_pass *pass, const s
 
     /* Sessions expire by the log's time, so that all members end them at the same entry [§6.3]. */
     dgraft_sessions_advance(&applier->sessions, log_time_ns);
+
+    /* Any entry but a command is noted as a change, so that the chores run, and a new status precedes the next
+     * answer. */
     switch (entry->kind) {
     case DGRAFT_ENTRY_NOOP: /* a no-op or a membership does not end the batch; it counts as applied with the batch */
         dgraft_base_note_change(applier->base);
@@ -492,7 +495,7 @@ static bool apply_from_storage(struct applier *applier, struct apply_pass *pass,
     pass->commands = 0;
     size_t offset = 0;
     dgraft_index index = first;
-    bool is_taken = read.count > 0;
+    bool is_taken = read.count > 0; /* an empty read ends the pass, which would only repeat it */
     for (; index < first + read.count && pass->commands < applier->batch_max; index++) {
         const uint8_t *bytes = applier->scratch.bytes + offset;
         struct dgraft_record record;
@@ -553,7 +556,7 @@ enum apply_result dgraft_applier_run(struct applier *applier, void *saving, stru
     /* An answer returns a gathered payload to its owner, so no append that is still queued may point to it. */
     dgraft_sender_flush_appends(applier->sender);
     dgraft_applier_check_loaded(applier); /* a loaded state can match its saved digest only until the next command */
-    dgraft_applier_watch_unstored_batch(applier);
+    dgraft_applier_watch_unstored_batch(applier); /* the pause after a rollback may be over */
     if (!may_apply(applier, saving)) {
         return APPLY_OK;
     }
@@ -570,10 +573,14 @@ enum apply_result dgraft_applier_run(struct applier *applier, void *saving, stru
         }
     }
 
+    /* No batch is under way now, so `applied` may go back for a lost state. The pass may also have completed a rebuild,
+     * or stored a batch that was rolled back. */
     dgraft_applier_watch_loss(applier);
     dgraft_applier_watch_unstored_batch(applier);
 
-    /* If entries are left, the next turn must not wait for a message or a timer. */
+    /* If entries are left, the next turn must not wait for a message or a timer. But an entry that has failed would
+     * fail again at once, and the loop would spin. A node that has halted may never get past its next entry either, so
+     * it applies only in turns that come anyway. */
     if (pass.result == APPLY_OK && may_apply(applier, saving) && !applier->base->health.halted) {
         dgraft_base_request_turn(applier->base);
     }

@@ -48,6 +48,7 @@ void dgraft_applier_report_loss(struct applier *applier, const char *cause)
     dgraft_applier_lose_state(applier);
 }
 
+/* A rebuild takes the sessions back to an earlier entry, but the cluster's command version never falls. */
 uint32_t dgraft_applier_known_version(const struct applier *applier)
 {
     const uint32_t version = dgraft_sessions_version(&applier->sessions);
@@ -93,7 +94,7 @@ void dgraft_applier_watch_loss(struct applier *applier)
         rebuild->stage = REBUILD_NONE;
         rebuild->ended_ns = applier->base->now_ns;
         dgraft_base_note_change(applier->base);
-        dgraft_base_request_turn(applier->base);
+        dgraft_base_request_turn(applier->base); /* its chores tell the core that this node may lead again */
         dgraft_base_log(applier->base, DGRAFT_LOG_WARNING, "the state of node %u is rebuilt, up to entry %llu",
                         applier->base->identity.node, (unsigned long long)applier->applied);
     }
@@ -108,7 +109,7 @@ void dgraft_applier_note_replaced(struct applier *applier)
     if (dgraft_applier_rebuilds(applier)) {
         applier->rebuild.stage = REBUILD_REPLAYS;
         applier->state_lost = false;
-        dgraft_base_request_turn(applier->base);
+        dgraft_base_request_turn(applier->base); /* the entries after the new state can be applied now */
     }
 }
 
@@ -149,10 +150,12 @@ bool dgraft_applier_check_log(struct applier *applier, dgraft_index after)
         dgraft_applier_note_not_replaced(applier, why.text);
     }
 
+    /* One call reads one part. The next turn reads on, or finds that the check is complete. */
     dgraft_base_request_turn(applier->base);
     return false;
 }
 
+/* No attempt can succeed without the operator, so none is planned. A leader's snapshot may still replace the state. */
 void dgraft_applier_await_operator(struct applier *applier, const char *remedy)
 {
     dgraft_why_remedy(&applier->rebuild.why, "; ", remedy);

@@ -31,9 +31,9 @@ void dgraft_applier_keep_unstored_batch(struct applier *applier, dgraft_index la
     unstored->at_ns = applier->base->now_ns + unstored->backoff_ns;
     if (!unstored->logged) { /* this is the first failure, and not a further attempt */
         unstored->logged = true;
-        dgraft_forwarder_hold(applier->forwarder);
+        dgraft_forwarder_hold(applier->forwarder); /* this node could not apply new commands */
         dgraft_base_note_change(applier->base);
-        dgraft_base_request_turn(applier->base);
+        dgraft_base_request_turn(applier->base); /* its chores tell the core that this node should not lead */
         dgraft_base_log(applier->base, DGRAFT_LOG_ERROR,
                         "node %u cannot store its state, keeps it as it is, and tries again: %.400s",
                         applier->base->identity.node, unstored->why.text);

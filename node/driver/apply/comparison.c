@@ -58,6 +58,8 @@ static void drop_digests(struct compared_member *member)
     member->equal_state_at = 0;
 }
 
+/* This node's state was replaced, so the verdicts about it end. A difference of results stays: it is about entries that
+ * were applied earlier, and not about the state. */
 void dgraft_comparison_drop_own(struct comparison *comparison)
 {
     for (uint32_t i = 0; i < DGRAFT_MEMBERS_MAX; i++) {

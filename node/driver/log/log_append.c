@@ -9,6 +9,8 @@ void dgraft_log_append_received(struct log *log, const struct dgraft_action_writ
     for (uint32_t i = 0; i < write->skip; i++) {
         record += dgraft_record_bytes(records->entries[i].payload_bytes);
     }
+
+    /* The log's time follows these entries, so that this node stamps no earlier time if it becomes the leader. */
     dgraft_log_see_time(log, dgraft_log_cache_push_records(&log->cache, records->entries + write->skip, write->count,
                                                            record, records->buffer));
 }

@@ -144,7 +144,7 @@ struct dgraft_proposal *dgraft_log_cache_forget_payload(struct log_cache *cache,
     cache->bytes -= slot->entry.payload_bytes;
     cache->gathered--;
     slot->gathered = NULL;
-    slot->record = NULL;
+    slot->record = NULL; /* it is incomplete without the payload, so it must be read from the storage */
     return gathered;
 }
 

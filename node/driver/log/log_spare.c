@@ -34,7 +34,7 @@ void dgraft_log_usage(const struct log *log, struct dgraft_storage_usage *usage)
     *usage = (struct dgraft_storage_usage){.known = false};
     /* Opening the storage again reads the whole log, which is too long to wait for. */
     if (pthread_rwlock_tryrdlock((pthread_rwlock_t *)(uintptr_t)&log->storage_lock) == 0) {
-        if (log->storage != NULL) {
+        if (log->storage != NULL) { /* otherwise it is not open */
             dgraft_storage_get_usage(log->storage, usage);
         }
         release_storage(log);

@@ -1,4 +1,6 @@
-/* Recognizes repeated answers (answer_repeats.h). */
+/* Recognizes repeated answers, so that they leave singly and not in a batch of datagrams (answer_repeats.h). Some hosts
+ * silently drop such a batch. The client then repeats all its requests, and their answers would form the same batch
+ * again. */
 #include "answer_repeats.h"
 
 #include <string.h>
@@ -50,6 +52,7 @@ static bool was_sent(struct answer_repeats *repeats, const struct dgraft_client_
     return false;
 }
 
+/* Returns whether the answer should leave singly. */
 bool dgraft_answer_repeats_note(struct answer_repeats *repeats, const struct dgraft_address *to,
                                 const struct dgraft_client_answer *answer)
 {

@@ -125,6 +125,7 @@ void dgraft_sender_cancel_answers(struct sender *sender, const struct dgraft_add
     dgraft_fragments_cancel(fragments_of_answers(sender), to);
 }
 
+/* The driver gives this answer itself, within a turn. So it may use the transport even while the state machine runs. */
 void dgraft_sender_answer_now(struct sender *sender, const struct dgraft_request *request,
                               enum dgraft_client_result result, const char *text)
 {

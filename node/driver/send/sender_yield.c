@@ -61,7 +61,7 @@ bool dgraft_commit_watch_advances(const struct commit_watch *watch, dgraft_time_
 
 bool dgraft_commit_watch_is_late(const struct commit_watch *watch, dgraft_time_ns now_ns)
 {
-    return watch->since_ns != 0 && now_ns - watch->since_ns > LATE_NS;
+    return watch->since_ns != 0 && now_ns - watch->since_ns > LATE_NS; /* 0: all entries are committed */
 }
 
 /* The heartbeat of a follower that is far behind may have waited behind its own backlog, which does no harm. For any
