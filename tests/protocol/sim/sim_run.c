@@ -3,6 +3,7 @@
 
 #include "wire/posix/min_max.h"
 
+#include <dgraft/advice.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -506,6 +507,8 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
 {
     struct sim_run *run = calloc(1, sizeof *run);
 
+    /* Some answers carry advice, whose words must not depend on the seeds that this process has run before. */
+    dgraft_use_words(dgraft_words_for_replica());
     *result = (struct sim_result){0};
     if (run == NULL) {
         snprintf(result->finding, sizeof result->finding, "out of memory");
