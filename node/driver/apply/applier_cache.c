@@ -119,7 +119,7 @@ void dgraft_applier_load_cache(struct applier *applier)
         return;
     }
 
-    /* The cache is restored as a snapshot that has no state for the machine. */
+    /* The cache is restored as a snapshot that has no state for the machine, so nothing can fail to load. */
     struct snapshot_loader loader = {.snapshot.position = cache.position, .state = cache.state};
     if (is_usable(applier, &cache) && dgraft_applier_restore(applier, &loader) == LOADER_DONE) {
         applier->cache.index = cache.position.index;
