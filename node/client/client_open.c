@@ -49,7 +49,7 @@ static enum dgraft_status servers_parse(struct client_engine *client, const char
         if (dgraft_after_scheme(text, TCP_LISTEN_SCHEME) != text) {
             (void)snprintf(why, why_bytes,
                            TCP_LISTEN_SCHEME
-                           " is for a member's `listen`: a client's servers are HOST:PORT, or " TCP_SERVERS_SCHEME
+                           " is for a member's listen address: a client's servers are HOST:PORT, or " TCP_SERVERS_SCHEME
                            "HOST:PORT");
             return DGRAFT_STATUS_ADDRESS;
         }

@@ -179,8 +179,10 @@ static enum dgraft_status parse_member(const struct part *part, struct dgraft_me
         slash = tail > address && memcmp(tail, learner, sizeof learner - 1) == 0 ? tail : NULL;
     }
     if (slash != NULL && slash - address >= 4 && memcmp(slash - 4, "tcp:", 4) == 0) {
-        return wrong(part, "is a URL: write ID=HOST:PORT. Members need UDP between them; for clients by TCP, put "
-                           "udp+tcp:// in `listen`");
+        return wrong(part,
+                     "is a URL: write ID=HOST:PORT. Members need UDP between them; for clients by TCP, put "
+                     "udp+tcp:// in the node's %s",
+                     dgraft_words()->listen);
     }
     if (slash != NULL) {
         if ((size_t)(end - slash) != sizeof learner - 1 ||

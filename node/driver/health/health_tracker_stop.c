@@ -15,7 +15,7 @@
 
 #include <string.h>
 
-#define CAUSE_BYTES_MAX 350u /* leaves space for dgraft_words_last_copy */
+#define CAUSE_BYTES_MAX 340u /* leaves space for dgraft_words_last_copy */
 
 /* Everything acknowledged would then be lost when the process ends. A node that has halted already checks, too,
  * because it has advised a restart. */
