@@ -100,15 +100,16 @@ Test(repair, truncates_a_damaged_log_to_that_of_a_leader_which_is_shorter)
 
 #define MANY 300u
 
-/* The next leader has all the damaged entries, but not the one after them. So they come in one answer, which needs more
- * slots than the log cache has after a start. */
+/* The next leader has many of the damaged entries, but not the last ones. So they are not repaired in place, but
+ * overwritten by one answer, which needs more slots than the log cache has after a start. */
 Test(repair, replaces_many_damaged_entries_at_once)
 {
-    static uint8_t bytes[8];
-    static const struct iovec piece = {bytes, sizeof bytes};
-    static struct dgraft_proposal proposals[MANY + 1];
+    static uint8_t bytes[1000];
+    static const struct iovec small = {bytes, 8};
+    static const struct iovec large = {bytes, sizeof bytes};
+    static const char *const segments[] = {"node/log-0000000000000003", "node/log-0000000000000004"};
+    static struct dgraft_proposal proposals[MANY + ALONE];
     struct dgraft_why why = {.text = ""};
-    uint64_t size = 0;
     rig_open(&cluster, 3, 0, 4, 1000);
     rig_start_all(&cluster);
     rig_commit(&cluster, 3);
@@ -116,20 +117,24 @@ Test(repair, replaces_many_damaged_entries_at_once)
     rig_run(&cluster, 500);
     struct rig_node *others[] = {&cluster.nodes[damaged % 3 + 1], &cluster.nodes[(damaged + 1) % 3 + 1]};
     others[0]->stalls = others[1]->stalls = true;
-    for (uint32_t i = 0; i <= MANY; i++) {
-        if (i == MANY) {
-            rig_run(&cluster, 50);
+    for (uint32_t i = 0; i < MANY + ALONE; i++) {
+        if (i >= MANY) {
+            rig_run(&cluster, i == MANY ? 50 : 2);
             cluster.cut = dgraft_node_set_of(damaged);
         }
-        proposals[i] = (struct dgraft_proposal){.pieces = &piece, .piece_count = 1, .answered = answered};
+        proposals[i] =
+            (struct dgraft_proposal){.pieces = i < MANY ? &small : &large, .piece_count = 1, .answered = answered};
         cr_assert_eq(dgraft_driver_propose(cluster.nodes[damaged].driver, &proposals[i]), DGRAFT_OK);
     }
     others[0]->stalls = others[1]->stalls = false;
     rig_run(&cluster, 1000);
     rig_kill(&cluster, damaged, NULL, NULL);
-    uint8_t *log = memory_fs_bytes(cluster.nodes[damaged].disk, "node/log-0000000000000003", &size);
-    cr_assert_not_null(log);
-    memset(log + 4096, 0xa5, size - 4096);
+    for (size_t i = 0; i < 2; i++) {
+        uint64_t size = 0;
+        uint8_t *log = memory_fs_bytes(cluster.nodes[damaged].disk, segments[i], &size);
+        cr_assert_not_null(log);
+        memset(log + 4096, 0xa5, size - 4096);
+    }
     cluster.cut = 0;
     cr_assert_eq(rig_start(&cluster, damaged, &why), DGRAFT_OK, "%s", why.text);
     const struct dgraft_damage damage = rig_status(&cluster, damaged).core.damage[0].damage;
