@@ -20,8 +20,8 @@ static void look_up_term(struct dgraft_driver *driver, dgraft_index index)
     answer_core(driver, &event);
 }
 
-/* The core knows no payloads, so a WRITE only says which entries to keep, and how many follow. Their bytes are with
- * whoever made the event that is being stepped. */
+/* The core knows no payloads, so a WRITE only says which entries to keep, and how many follow. Their bytes come
+ * from the source of the event that is being stepped. */
 static void take_write(struct dgraft_driver *driver, const struct dgraft_action_write *write,
                        const struct driver_frame *frame)
 {

@@ -177,7 +177,7 @@ void dgraft_driver_serve_upper_layer(struct dgraft_driver *driver)
 {
     const struct driver_upper_layer upper = driver->base.calls.upper_layer;
     if (upper.collect == NULL) {
-        return; /* there is none: the program uses node.h or driver.h */
+        return; /* programs on node.h or driver.h have no upper layer */
     }
 
     dgraft_reads_answer(&driver->requests, driver->applier.applied); /* first, so that `collect` finds them ready */

@@ -27,7 +27,7 @@ enum { HALF = 5, AFTER_ONE_LOSS = 7 };
 #define RTT_GROWTH 8u
 
 /* A new leader or term knows nothing of the stream, and the path may be another. So every item is sent again, also
- * those that went in fragments, and the measurements begin anew. */
+ * those that went in fragments, and the measurements start over. */
 void dgraft_forwarder_restart(struct forwarder *forwarder)
 {
     struct forward_stream *stream = &forwarder->stream;
