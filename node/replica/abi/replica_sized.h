@@ -63,7 +63,8 @@ static inline bool is_too_new(struct sized_pair pair)
 
 #define END_OF(type, field) (offsetof(struct type, field) + sizeof((struct type *)NULL)->field)
 
-/* The sizes for the functions with plain names: the last fields in version 0.2.0. They stay as they are when a struct grows. */
+/* The sizes for the functions with plain names: the last fields in version 0.2.0. They stay as they are when a struct
+ * grows. */
 static const struct dgraft_replica_sizes first_sizes = {.options = END_OF(dgraft_replica_options, version),
                                                         .result = END_OF(dgraft_replica_result, delivered),
                                                         .status = END_OF(dgraft_replica_status, time_ahead_ns),

@@ -1,5 +1,5 @@
-/* The entry points of dgraft_replica_check, as those in replica_sized.c and replica_plain.c. They have an object of their
- * own, so that a static program links the check only if it calls it. */
+/* The entry points of dgraft_replica_check, as those in replica_sized.c and replica_plain.c. They have an object of
+ * their own, so that a static program links the check only if it calls it. */
 #define DGRAFT_REPLICA_PLAIN
 #include "node/replica/base/replica_state.h"
 #include "replica_sized.h"
