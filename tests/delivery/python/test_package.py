@@ -25,9 +25,9 @@ class Package(Case):
 
     def test_each_rewriting_matches_a_message_of_the_library(self) -> None:
         library = Path(dgraft.__file__).with_name('libdgraft_shared.so.0').read_bytes()
-        messages = [text.decode() for text in re.findall(rb'[ -~]{20,}', library) if b' ' in text]
-        for pattern, _ in _library.WORDS:
-            self.assertTrue(any(re.search(pattern, message) for message in messages), pattern)
+        messages = [text.decode() for text in re.findall(rb'[ -~]{8,}', library) if re.search(b'[ `]', text)]
+        unused = [pattern for pattern, _ in _library.WORDS if not any(re.search(pattern, text) for text in messages)]
+        self.assertEqual(unused, [])
 
     def test_the_environment_overrides_the_library(self) -> None:
         done = subprocess.run([sys.executable, '-c', 'import dgraft'], env={'DGRAFT_LIBRARY': 'missing.so'},
