@@ -221,7 +221,7 @@ class Machine:
         stored = self.state.bookmark() if isinstance(self.state, Durable) else None
         bookmark = None if stored is None else as_bytes('a bookmark', stored)
         if bookmark is not None and len(bookmark) != c.BOOKMARK_BYTES:
-            raise ValueError(f'the bookmark has the length {len(bookmark)}: return the bytes that commit was given, or None')
+            raise ValueError(f'the bookmark has length {len(bookmark)}: return what commit was given, or None')
         return bookmark
 
     def lacks_room(self, error: BaseException) -> bool:
