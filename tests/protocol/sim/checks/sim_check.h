@@ -83,6 +83,7 @@ struct sim_term {
     dgraft_index first;         /* the leader's first own entry; 0: unknown */
     dgraft_term first_before;
     uint64_t round_max;
+    dgraft_index announced;                 /* the highest index in a LEADER_STORED */
     dgraft_node_set granted[SIM_NODES_MAX]; /* the nodes that voted for each candidate, on the wire */
     dgraft_index shown[SIM_NODES_MAX];      /* how far the leader's appends and snapshots to each node reach */
     uint64_t sent_digest[SIM_NODES_MAX];    /* of the snapshot that each is being sent */

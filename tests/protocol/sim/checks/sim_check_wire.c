@@ -236,7 +236,13 @@ static bool check_leader_stored(struct sim_check *check, const struct dgraft_fra
         return sim_check_fail(check, "I-ACK: node %u announces (%llu, %llu), which its disk does not hold", from,
                               (unsigned long long)index, (unsigned long long)frame->header.term);
     }
-    return sim_check_leader(check, from, frame->header.term);
+    if (!sim_check_leader(check, from, frame->header.term)) {
+        return false;
+    }
+
+    struct sim_term *term = &check->terms[frame->header.term];
+    term->announced = dgraft_max(term->announced, index);
+    return true;
 }
 
 /* Returns whether a node may supply an entry. It must have it, or must have had it until its log was last changed,

@@ -7,7 +7,8 @@
  *   I-VOLUME   unless other files take space, no disk runs full, even while saves fail
  *   L-BOUND    when the faults have ended, every member applies a volume's worth of commands, unaided
  *   L-FAIR     no writer starves while others are served
- *   L-STAY     while logs wait for slow snapshots, the leader keeps its term and answers reads
+ *   L-STAY     while logs wait for slow snapshots, the leader keeps its term and answers reads. Only if it has announced
+ *              an entry for which no follower has space do reads wait, until one has (decision 36)
  *   L-SERVE    while all saves fail, members say so, and reads and a removal work, also after elections
  *   L-MINORITY writes do not wait for a replaced member whose link is slower than the load
  *   L-CATCH-UP once its link is quick, it catches up under a lighter load, and is not sent one snapshot after the other
@@ -53,6 +54,7 @@ struct sim_volume_trial {
     uint64_t committed_bytes;
     struct sim_writer writers[SIM_VOLUME_WRITERS];
     const struct sim_operation *read;
+    uint64_t read_due_ns; /* the read must be answered by then */
 };
 
 static inline struct sim_node *sim_volume_first(const struct sim_volume_trial *trial, dgraft_node_set set)

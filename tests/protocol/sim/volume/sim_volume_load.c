@@ -123,17 +123,42 @@ static void advance_writers(struct sim_volume_trial *trial, struct sim_node *lea
     }
 }
 
+/* Returns whether the leader has announced an entry that cannot be committed, because the logs of all other voters are
+ * full. A follower may have answered that entry's command, for all the leader knows, so reads must wait. */
+static bool is_announcement_stuck(const struct sim_volume_trial *trial, const struct sim_node *leader)
+{
+    const struct dgraft_core_status *seen = sim_volume_seen(leader);
+    if (trial->run->check.terms[seen->term].announced <= seen->commit) {
+        return false;
+    }
+
+    for (dgraft_node_set left = trial->voters & ~dgraft_node_set_of(leader->id); left != 0; left &= left - 1) {
+        if (sim_stage_status(sim_volume_first(trial, left)).snapshot_wait_ns == 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static void keep_reading(struct sim_volume_trial *trial, struct sim_node *leader)
 {
     struct sim_run *run = trial->run;
-    if (trial->term == 0 || (trial->read != NULL && run->now_ns - trial->read->begun_ns < READ_MAX_NS)) {
+    if (trial->term == 0) {
         return;
     }
+    if (trial->read != NULL && !trial->read->counts && is_announcement_stuck(trial, leader)) {
+        trial->read_due_ns = run->now_ns + READ_MAX_NS;
+    }
+    if (trial->read != NULL && run->now_ns < trial->read_due_ns) {
+        return;
+    }
+
     if (trial->read != NULL && !trial->read->counts) {
         (void)sim_check_fail(&run->check, "L-STAY: node %u does not answer a read", leader->id);
     }
     sim_read(run, leader);
     trial->read = run->operations[run->operation_count - 1];
+    trial->read_due_ns = run->now_ns + READ_MAX_NS;
 }
 
 static bool fail_scene(const struct sim_volume_trial *trial, const char *finding)
