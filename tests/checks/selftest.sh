@@ -155,22 +155,20 @@ expect refuse 'a script that cannot be executed' $here/tree.sh "$work/mode"
 expect refuse 'an unknown folder at the top' $here/tree.sh "$work/stray"
 expect refuse 'a message of the library with a command' $here/tree.sh "$work/command"
 
-# manual WORDS STATED TOTAL OTHERS: checks a manual whose reading path is one page. The other pages have OTHERS words.
+# manual STEP WORDS OTHERS: checks a manual whose index has this step in its reading path. The page first.md has WORDS
+# words, and the other pages have OTHERS.
 # shellcheck disable=SC2317 # called by expect
 manual() {
     mkdir -p "$work/manual/docs"
-    seq "$1" >"$work/manual/docs/first.md"
-    seq "$4" >"$work/manual/README.md"
-    printf '## Path\n1. [First](first.md), %s words\nTotal: %s words\n' "$2" "$3" >"$work/manual/docs/README.md"
+    printf '## Path\n%s\n' "$1" >"$work/manual/docs/README.md"
+    seq "$2" >"$work/manual/docs/first.md"
+    seq "$3" >"$work/manual/README.md"
     "$here/reading.sh" "$work/manual"
 }
-expect pass 'a short manual with rounded counts' manual 6990 7,000 6,900 62000
-expect refuse 'a false count of a page' manual 1000 900 1,000 1
-expect refuse 'a false total' manual 1000 1,000 1,100 1
-expect refuse 'a page of the path without a count' manual 1000 some 1,000 1
-expect refuse 'a path without a total' manual 1000 1,000 some 1
-expect refuse 'a path of 7,001 words' manual 7001 7,000 7,000 1
-expect refuse 'a manual of more than 70,000 words' manual 1000 1,000 1,000 69000
+expect pass 'a manual at both limits' manual '1. [First](first.md)' 5995 64001
+expect refuse 'a path of 6,000 words with its index' manual '1. [First](first.md)' 5996 1
+expect refuse 'an index without a path' manual 'First' 1000 1
+expect refuse 'a manual of 70,001 words' manual '1. [First](first.md)' 5995 64002
 
 # in_locale FOLDER STATEMENT: checks a tree that has only this statement, in that folder.
 # shellcheck disable=SC2317 # called by expect
