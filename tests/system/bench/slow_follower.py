@@ -35,8 +35,11 @@ def measure(state_mib, volume_mib):
         for n in 1, 2, 3:
             room.enter_context(small_disk(room.directory / f"n{n}", volume_mib))
         room.format()
-        for n in 1, 2:
+        for n in 1, 2, 3:  # the first election needs them all
             room.start(n, "--leaders", 1, "--snapshot-tail", 1)
+        ask("status", "--wait")
+        room.nodes[3].stop()
+
         (room.directory / "value").write_bytes(os.urandom(2**19))
         keys = range(2 * state_mib)
         for key in keys:
@@ -45,8 +48,7 @@ def measure(state_mib, volume_mib):
         until("a snapshot of all keys", lambda: ask("snapshot") and snapshots(1)["bytes"] >= state_mib << 20)
 
         room.start(3, "--leaders", 1, env=SLOW_DISK)
-        until("node 3 to start", lambda: "ready" in room.log("n3"))
-        until("the transfer", lambda: snapshots(3)["receiving"])
+        until("the transfer", lambda: snapshots(3)["receiving"], despite=(KeyError, TypeError))
         made, longest = snapshots(1)["made"], 0
         while snapshots(1)["made"] < made + 2:
             longest = max(longest, *map(put, keys))
