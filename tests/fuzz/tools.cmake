@@ -91,7 +91,7 @@ set_source_files_properties("${tools}/raftd/raftd.c" PROPERTIES COMPILE_OPTIONS
                             "-Dmain=raftd_main;-Dcli_standard_escape=cli_standard_files;-Wno-missing-prototypes")
 dgraft_fuzzer(text INPUT_BYTES_MAX 400 COVERS "command lines, numbers, lists of members, addresses and key files"
               SOURCES targets/fuzz_text.c ${raftd_sources} RIG support/numeric_hosts.c support/scratch_folder.c
-              LINKS ${raftctl_folders} -Wl,--wrap=argp_parse,--wrap=argp_error)
+              LINKS ${raftctl_folders} -Wl,--wrap=argp_parse,--wrap=argp_error,--wrap=exit)
 if(DGRAFT_BUS)
     target_compile_definitions(fuzz_text PRIVATE FUZZ_BUS)
     target_link_libraries(fuzz_text PRIVATE nng::nng)

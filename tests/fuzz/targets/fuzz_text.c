@@ -10,6 +10,7 @@
 #include "tests/fuzz/support/scratch_folder.h"
 #include "tools/common/cli/cli_escape.h"
 #include "tools/common/cli/cli_number.h"
+#include "tools/common/cli/cli_value.h"
 #include "tools/common/http/http_address.h"
 #include "tools/raftctl/common/commands.h"
 
@@ -121,9 +122,23 @@ void refuse_argument(const struct argp_state *state, const char *format, ...) __
 error_t real_argp_parse(const struct argp *argp, int argc, char **argv, unsigned flags, int *end,
                         void *input) __asm__("__real_argp_parse");
 
+/* It also redirects exit, which a command calls when it is asked for the help of an unknown subcommand. */
+void leave_command(int code) __asm__("__wrap_exit");
+void real_exit(int code) __asm__("__real_exit");
+
+static bool is_in_command;
 static jmp_buf parsed;
 static jmp_buf refused;
 static argp_parser_t parsers[PARSERS_MAX]; /* of the command, then of its children */
+
+void leave_command(int code)
+{
+    if (is_in_command) {
+        require(code == CLI_EXIT_MISUSE);
+        longjmp(parsed, 1);
+    }
+    real_exit(code); /* the fuzzer's own */
+}
 
 void refuse_argument(const struct argp_state *state, const char *format, ...)
 {
@@ -195,10 +210,12 @@ static void try_arguments(int (*command)(int argc, char **argv), struct input in
     for (count = 0; input.left > 0 && count < WORDS_MAX; count++) {
         argv[count + 1] = words[count] = input_string(input_until(&input, "", 1));
     }
+    is_in_command = true;
     if (setjmp(parsed) == 0) {
         (void)command(count + 1, argv);
         abort(); /* it must not run with these arguments */
     }
+    is_in_command = false;
     while (count > 0) {
         free(words[--count]);
     }
