@@ -54,7 +54,8 @@ struct sim_volume_trial {
     uint64_t committed_bytes;
     struct sim_writer writers[SIM_VOLUME_WRITERS];
     const struct sim_operation *read;
-    uint64_t read_due_ns; /* the read must be answered by then */
+    uint64_t read_due_ns;        /* the read must be answered by then */
+    dgraft_index read_announced; /* what the leader had announced when the read arrived */
 };
 
 static inline struct sim_node *sim_volume_first(const struct sim_volume_trial *trial, dgraft_node_set set)

@@ -123,12 +123,11 @@ static void advance_writers(struct sim_volume_trial *trial, struct sim_node *lea
     }
 }
 
-/* Returns whether the leader has announced an entry that cannot be committed, because the logs of all other voters are
- * full. A follower may have answered that entry's command, for all the leader knows, so reads must wait. */
+/* Returns whether the leader announced an entry before the read, and cannot commit it because the logs of both other
+ * voters are full. A follower may have answered that entry's command, for all the leader knows, so the read must wait. */
 static bool is_announcement_stuck(const struct sim_volume_trial *trial, const struct sim_node *leader)
 {
-    const struct dgraft_core_status *seen = sim_volume_seen(leader);
-    if (trial->run->check.terms[seen->term].announced <= seen->commit) {
+    if (dgraft_node_set_count(trial->voters) != 3 || trial->read_announced <= sim_volume_seen(leader)->commit) {
         return false;
     }
 
@@ -145,6 +144,10 @@ static void keep_reading(struct sim_volume_trial *trial, struct sim_node *leader
     struct sim_run *run = trial->run;
     if (trial->term == 0) {
         return;
+    }
+    if (trial->read != NULL && run->now_ns - trial->read->begun_ns <= SIM_VOLUME_STEP_NS) {
+        /* The core gets the read in the leader's next turn, which is part of the first step. */
+        trial->read_announced = run->check.terms[sim_volume_seen(leader)->term].announced;
     }
     if (trial->read != NULL && !trial->read->counts && is_announcement_stuck(trial, leader)) {
         trial->read_due_ns = run->now_ns + READ_MAX_NS;
