@@ -1,4 +1,4 @@
-/* Prints the memory of one node for docs/core.md: with the defaults, and as in the two examples. */
+/* Prints the memory of one node for docs/performance.md: with the defaults, and as in the two examples. */
 #include "host/host.h"
 
 #include <stdio.h>
