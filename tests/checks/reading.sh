@@ -15,8 +15,10 @@ manual=$(cat README.md docs/*.md | wc -w)
 [ "$manual" -le 70000 ] || complain "README.md and docs/*.md have $manual words; the limit is 70,000"
 
 cd docs
-mapfile -t pages < <(awk '/^## / { sections++ } sections == 1' README.md | sed -nE 's/^[0-9]+\. \[[^]]+\]\(([^)#]+).*/\1/p')
-[ ${#pages[@]} -gt 0 ] || complain 'docs/README.md must begin with the reading path: a numbered list of links'
+mapfile -t steps < <(awk '/^## / { sections++ } sections == 1 && /^[0-9]+\. /' README.md)
+mapfile -t pages < <(printf '%s\n' "${steps[@]}" | sed -nE 's/^[0-9]+\. \[[^]]+\]\(([^)#]+).*/\1/p')
+[[ ${#steps[@]} -gt 0 && ${#pages[@]} -eq ${#steps[@]} ]] ||
+    complain 'docs/README.md must begin with the reading path: a numbered list whose items begin with a link'
 path=$(cat README.md "${pages[@]}" | wc -w)
 [ "$path" -lt 6000 ] || complain "the reading path and the index have $path words; they must stay under 6,000"
 exit $status

@@ -168,6 +168,7 @@ manual() {
 expect pass 'a manual at both limits' manual '1. [First](first.md)' 5995 64001
 expect refuse 'a path of 6,000 words with its index' manual '1. [First](first.md)' 5996 1
 expect refuse 'an index without a path' manual 'First' 1000 1
+expect refuse 'a step without a link' manual $'1. [First](first.md)\n2. Second' 1000 1
 expect refuse 'a manual of 70,001 words' manual '1. [First](first.md)' 5995 64002
 
 # in_locale FOLDER STATEMENT: checks a tree that has only this statement, in that folder.
