@@ -212,6 +212,7 @@ enum dgraft_refusal dgraft_fragments_take_ack(struct dgraft_fragments *fragments
     }
     if (lane->flow.overflow_bytes != 0 && dgraft_flow_queued(&lane->flow)) {
         fragments->crowded_until_ns = now_ns + CROWDED_NS;
+        fragments->crowded_window_bytes = lane->flow.window_bytes;
     }
 
     if (ack->number == message->count) {
@@ -219,6 +220,7 @@ enum dgraft_refusal dgraft_fragments_take_ack(struct dgraft_fragments *fragments
     }
 
     lane->flow.crowded = now_ns < fragments->crowded_until_ns;
+    lane->flow.crowded_window_bytes = fragments->crowded_window_bytes;
     if (ack->number > message->base) {
         const dgraft_time_ns trip_ns = now_ns - message->pieces[message->base].first_at_ns;
         dgraft_flow_check_held(&lane->flow, now_ns, trip_ns, now_ns - lane->used_ns);

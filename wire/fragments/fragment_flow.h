@@ -28,12 +28,14 @@ struct dgraft_flow {
     uint32_t reduced_losses; /* how many losses that was for, without those that were a mistake; 0: a timeout */
     size_t window_before;    /* the window and the threshold before that */
     size_t threshold_before;
-    dgraft_time_ns reorder_ns;  /* how much longer than a round trip overtaken datagrams took; 0: none was overtaken */
-    dgraft_time_ns smoothed_ns; /* round trip time; 0: not measured */
-    dgraft_time_ns base_ns;     /* the same without a queue: set by the owner */
-    uint32_t queued_trips;      /* counts up for round trips of 1.5 times the base or more, and down for others */
-    bool crowded;               /* another path has overflowed a queue that this one may share: set by the owner */
-    bool shared;                /* messages are under way on other paths, too: set by the owner */
+    dgraft_time_ns reorder_ns;   /* how much longer than a round trip overtaken datagrams took; 0: none was overtaken */
+    dgraft_time_ns smoothed_ns;  /* round trip time; 0: not measured */
+    dgraft_time_ns base_ns;      /* the same without a queue: set by the owner */
+    uint32_t trips;              /* measured since the path was last idle, up to a limit */
+    uint32_t queued_trips;       /* counts up for round trips of 1.5 times the base or more, and down for others */
+    bool crowded;                /* another path has overflowed a queue that this one may share: set by the owner */
+    size_t crowded_window_bytes; /* then the window of that path */
+    bool shared;                 /* messages are under way on other paths, too: set by the owner */
     dgraft_time_ns variation_ns;
     dgraft_time_ns wait_ns;    /* how long to wait for an acknowledgement, before doubling */
     uint32_t doublings;        /* how often the wait was doubled since a round trip was last measured */
@@ -103,7 +105,7 @@ void dgraft_flow_measured(struct dgraft_flow *flow, const struct dgraft_flow_bou
 /* Handles an acknowledgement before its pieces: the oldest of them was first sent trip_ns ago, and the last datagram
  * quiet_ns ago. After a loss, the acknowledgement follows the repetition within a usual round trip. If it comes later,
  * the path has held the datagrams, as Wi-Fi does. For a while, such a delay then counts neither as a loss nor as a
- * queue. */
+ * queue. This does not apply to the first round trips: they grow as other paths begin to fill a shared queue. */
 void dgraft_flow_check_held(struct dgraft_flow *flow, dgraft_time_ns now_ns, dgraft_time_ns trip_ns,
                             dgraft_time_ns quiet_ns);
 

@@ -27,6 +27,7 @@ struct dgraft_fragments {
     struct dgraft_lane *lanes; /* the one used last is first */
     uint32_t lane_count;
     dgraft_time_ns crowded_until_ns; /* a lane has overflowed a queue a moment before this time */
+    size_t crowded_window_bytes;     /* the window of that lane */
     dgraft_time_ns queued_until_ns;  /* a lane has met a queue a moment before this time */
     dgraft_time_ns quiet_ns;         /* the last time that a message began while no other was under way */
     size_t non_peer_outgoing_bytes;  /* memory for messages being sent to addresses that are not peers' */

@@ -331,7 +331,9 @@ Test(flow, stays_small_after_a_short_queue_has_overflowed)
     cr_assert(dgraft_flow_singly(&flow, &bounds));
 }
 
-Test(flow, grows_sooner_after_an_overflow_on_a_long_path_without_a_queue)
+/* Returns the window 20 round trips after an overflow on a long path whose own round trips show no queue. Another path
+ * has overflowed a queue with a window of `other_bytes`; 0: none has. */
+static size_t regrown_bytes(size_t other_bytes)
 {
     struct dgraft_flow flow;
     dgraft_flow_init(&flow, &bounds);
@@ -340,10 +342,51 @@ Test(flow, grows_sooner_after_an_overflow_on_a_long_path_without_a_queue)
     dgraft_flow_lost(&flow, &bounds, flow.next_order++);
     flow.base_ns = 20 * MS;
     flow.queued_trips = 0;
+    flow.crowded = other_bytes != 0;
+    flow.crowded_window_bytes = other_bytes;
     for (int i = 0; i < 20; i++) {
         round_trip(&flow);
     }
-    cr_assert(flow.window_bytes >= 2 * UNIT && flow.window_bytes < 4 * UNIT);
+    return flow.window_bytes;
+}
+
+Test(flow, grows_sooner_after_an_overflow_on_a_long_path_without_a_queue)
+{
+    cr_assert(regrown_bytes(0) >= 2 * UNIT && regrown_bytes(0) < 4 * UNIT);
+    cr_assert_eq(regrown_bytes(10 * UNIT), regrown_bytes(0));
+}
+
+Test(flow, grows_slowly_beside_a_path_that_overflows_a_queue_with_a_few_datagrams)
+{
+    cr_assert_lt(regrown_bytes(2 * UNIT), 2 * UNIT);
+}
+
+/* Returns whether a path sees a queue when its round trips rise from 12 to 50 ms after `trips` short ones. */
+static bool sees_queue_after(struct dgraft_flow *flow, int trips)
+{
+    flow->base_ns = 12 * MS;
+    for (int i = 0; i < trips + 6; i++) {
+        const dgraft_time_ns trip_ns = i < trips ? 12 * MS : 50 * MS;
+        dgraft_flow_check_held(flow, 1000 * MS, trip_ns, trip_ns);
+        dgraft_flow_measured(flow, &bounds, flow->next_order++, trip_ns);
+    }
+    return dgraft_flow_queued(flow);
+}
+
+Test(flow, takes_a_delay_for_a_queue_until_its_round_trip_has_settled)
+{
+    struct dgraft_flow flow;
+    dgraft_flow_init(&flow, &bounds);
+    cr_assert(sees_queue_after(&flow, 2));
+    dgraft_flow_init(&flow, &bounds);
+    cr_assert_not(sees_queue_after(&flow, 20));
+
+    dgraft_flow_init(&flow, &bounds);
+    for (int i = 0; i < 20; i++) {
+        dgraft_flow_measured(&flow, &bounds, flow.next_order++, 12 * MS);
+    }
+    dgraft_flow_idle(&flow, &bounds);
+    cr_assert(sees_queue_after(&flow, 2));
 }
 
 Test(flow, keeps_four_datagrams_on_a_link_that_loses_single_ones)
