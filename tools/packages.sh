@@ -32,8 +32,9 @@ test_packages() {
     ci | deliver | format | scripts | checks) echo clang-format-19 shellcheck flake8 mypy ;;&
     ci | deliver | lint) echo clang-tidy cppcheck ;;&
     ci | containers) echo python3-yaml ;;&
-    ci | system | platforms) echo gcc-arm-linux-gnueabihf libc6-dev-armhf-cross ;;&
-    system | platforms) echo gcc-{i686,aarch64,s390x}-linux-gnu libc6-dev-{i386,arm64,s390x}-cross qemu-user ;;&
+    system | platforms)
+        echo gcc-arm-linux-gnueabihf gcc-{i686,aarch64,s390x}-linux-gnu libc6-dev-{armhf,i386,arm64,s390x}-cross qemu-user
+        ;;&
     ci | deliver | extra | python | compat | packages | sdist) echo python3-{venv,pip,setuptools,wheel,build,gevent} ;;&
     deliver | symbols | install | embed)
         echo abigail-tools golang-go mold libzstd-dev
