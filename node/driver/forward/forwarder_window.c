@@ -46,8 +46,7 @@ void dgraft_forwarder_restart(struct forwarder *forwarder)
     }
 }
 
-/* An acknowledged or applied item shows that the leader works. So the timeout begins anew, and a pause after BUSY
- * ends. */
+/* An acknowledged or applied item shows that the leader works. So the timeout restarts, and a pause after BUSY ends. */
 void dgraft_forwarder_note_progress(struct forwarder *forwarder)
 {
     forwarder->stream.due_at_ns = 0;
