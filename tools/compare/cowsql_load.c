@@ -56,6 +56,9 @@ void engine_open(const char *directory, unsigned id, unsigned port)
     (void)snprintf(address, sizeof address, "127.0.0.1:%u", port + id);
     load_require(mkdir(directory, 0700) == 0, "mkdir");
     load_require(uv_loop_init(&loop) == 0, "uv_loop_init");
+#ifdef RAFT_VERSION_NUMBER /* Debian 12's libraft has neither this nor the field */
+    transport.version = 1;
+#endif
     load_require(raft_uv_tcp_init(&transport, &loop) == 0, "raft_uv_tcp_init");
     load_require(raft_uv_init(&io, &loop, directory, &transport) == 0, "raft_uv_init");
     load_require(raft_init(&member, &io, &machine, id, address) == 0, "raft_init");
