@@ -25,7 +25,7 @@ class Load(NamedTuple):
     spread: int = 0  # percent
     outstanding: int = 256  # 0: the cluster is idle
     rate: int = 0  # commands a second; 0: as many as possible
-    at_follower: bool = False  # only dgraft: cowsql/raft takes commands at its leader
+    at_follower: bool = False  # only dgraft: libraft takes commands at its leader
 
 
 class Round(NamedTuple):
@@ -44,7 +44,7 @@ def processor_seconds(pid: int) -> float:
 
 
 def kernel_seconds() -> dict[int, float]:
-    """Returns the CPU time of the kernel's threads that work for files and sockets. cowsql/raft syncs in them."""
+    """Returns the CPU time of the kernel's threads that work for files and sockets. libraft syncs in them."""
     seconds = {}
     for pid in filter(str.isdigit, os.listdir('/proc')):
         with contextlib.suppress(OSError):  # it has ended
@@ -137,7 +137,7 @@ class Cluster:
         self.is_warm = True
 
     def round(self, load: Load, warm: float, seconds: float) -> Round:
-        """A command of cowsql/raft sometimes fails under a heavy load. A new cluster then repeats the round."""
+        """A command of libraft sometimes fails under a heavy load. A new cluster then repeats the round."""
         for _ in range(TRIES):
             try:
                 if not self.is_warm:

@@ -1,4 +1,4 @@
-/* A compared member on cowsql/raft (load.h). Its loop also submits the commands, so they need no other thread. */
+/* A compared member on libraft (load.h). Its loop also submits the commands, so they need no other thread. */
 #include "load.h"
 
 #include <pthread.h>
@@ -104,7 +104,7 @@ static void note_end(struct raft_apply *request, int status, void *result)
 
 void engine_submit(unsigned slot, uint32_t bytes)
 {
-    /* The decoder of cowsql/raft expects entries that are padded to 8 bytes. dgraft pads its records likewise. */
+    /* The decoder of libraft expects entries that are padded to 8 bytes. dgraft pads its records likewise. */
     const size_t padded = ((size_t)bytes + 7) / 8 * 8;
     struct raft_buffer buffer = {.base = raft_malloc(padded), .len = padded};
     load_require(buffer.base != NULL, "out of memory");

@@ -1,4 +1,4 @@
-/* The sizes of a load's commands. All measured sides draw them here, including cowsql/raft in tools/compare. */
+/* The sizes of a load's commands. All measured sides draw them here, including libraft in tools/compare. */
 #ifndef BENCH_SIZES_H
 #define BENCH_SIZES_H
 
