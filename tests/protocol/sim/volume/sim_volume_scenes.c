@@ -46,11 +46,25 @@ bool sim_volume_jump(struct sim_volume_trial *trial)
     return await_snapshots(trial);
 }
 
-/* The commands are so large that each snapshot makes room for only a few. */
+static bool serve_each_writer(struct sim_volume_trial *trial)
+{
+    for (const struct sim_writer *writer = trial->writers; writer < trial->writers + SIM_VOLUME_WRITERS; writer++) {
+        do {
+            if (!sim_volume_step(trial, "L-FAIR: a writer is never served")) {
+                return false;
+            }
+        } while (writer->waits);
+    }
+    return true;
+}
+
+/* The commands are so large that each snapshot makes room for only a few. Small ones come first: a follower sends no
+ * command until it has applied the entry that opens its session, and the large ones may leave it behind. */
 bool sim_volume_compete(struct sim_volume_trial *trial)
 {
     sim_volume_slow_down(trial, 20 * NS_PER_MS);
-    if (sim_volume_begin_scene(trial) == NULL) {
+    trial->large = 0;
+    if (sim_volume_begin_scene(trial) == NULL || !serve_each_writer(trial)) {
         return false;
     }
 
