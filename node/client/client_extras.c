@@ -140,7 +140,8 @@ static void send_close(struct client_engine *client, uint64_t id, uint64_t seque
 }
 
 static void take_opening(struct client_engine *client, struct extra_session *session,
-                         const struct dgraft_client_answer *answer, dgraft_time_ns now_ns)
+                         const struct dgraft_client_answer *answer, const struct dgraft_address *source,
+                         dgraft_time_ns now_ns)
 {
     struct client_extras *extras = &client->extras;
     const bool is_opened = answer->result == DGRAFT_CLIENT_OK && answer->index != 0;
@@ -154,6 +155,9 @@ static void take_opening(struct client_engine *client, struct extra_session *ses
     if (is_opened) {
         *session = (struct extra_session){.state = EXTRA_OPEN, .id = answer->index, .sequence = session->sequence};
         extras->due_ns = 0; /* it may no longer be wanted */
+
+        /* The commands that have waited for it must go to this leader, even if a search has begun meanwhile. */
+        (void)dgraft_client_search_end(client, source);
     } else if (answer->result == DGRAFT_CLIENT_BUSY) {
         extras->refused_until_ns = now_ns + FULL_NS;
     } else if (answer->result == DGRAFT_CLIENT_REFUSED) {
@@ -162,7 +166,7 @@ static void take_opening(struct client_engine *client, struct extra_session *ses
 }
 
 void dgraft_client_extras_take_answer(struct client_engine *client, const struct dgraft_client_answer *answer,
-                                      dgraft_time_ns now_ns)
+                                      const struct dgraft_address *source, dgraft_time_ns now_ns)
 {
     const bool is_of_open = answer->kind == client->frontend->extra_open_kind && answer->client == client->id;
     const bool is_of_end = answer->kind == client->frontend->close_kind &&
@@ -177,7 +181,7 @@ void dgraft_client_extras_take_answer(struct client_engine *client, const struct
             continue;
         }
         if (is_of_open) {
-            take_opening(client, session, answer, now_ns);
+            take_opening(client, session, answer, source, now_ns);
         } else if (session->state == EXTRA_CLOSING && session->id == answer->client) {
             *session = (struct extra_session){.state = EXTRA_FREE};
         }

@@ -55,7 +55,7 @@ void dgraft_client_extras_note_end(struct client_engine *client, const struct cl
 
 /* Takes an answer that is to no request in the table. */
 void dgraft_client_extras_take_answer(struct client_engine *client, const struct dgraft_client_answer *answer,
-                                      dgraft_time_ns now_ns);
+                                      const struct dgraft_address *source, dgraft_time_ns now_ns);
 
 /* Closes the sessions that are spent or not wanted. Returns when to call it again; UINT64_MAX: there is no need. */
 dgraft_time_ns dgraft_client_extras_wake(struct client_engine *client, dgraft_time_ns now_ns);

@@ -1,6 +1,8 @@
 /* A caller with thousands of calls in flight, on a virtual clock: its window, its extra sessions, and its search. */
 #include "client_tasks.h"
 #include "node/client/caller/caller_request.h"
+#include "node/client/client_state.h"
+#include "node/client/threads/client_shared.h"
 
 #include <criterion/criterion.h>
 #include <dgraft/session_entry.h>
@@ -422,6 +424,29 @@ Test(window, grows_although_its_queue_makes_calls_time_out)
     const unsigned before = ends[DGRAFT_REPLICA_DONE];
     (void)keep_busy(1000, 900 / TRIP_MS);
     cr_assert_geq(ends[DGRAFT_REPLICA_DONE] - before, 3 * 900);
+}
+
+static bool answer_only_openings(const struct dgraft_client_request *request, struct dgraft_client_answer *answer)
+{
+    return carry_out(request, answer) && request->kind == CALLER_OPEN_EXTRA;
+}
+
+/* On so long a path, a lone query takes the leader for silent, while commands wait for their sessions. */
+Test(window, sends_commands_to_the_server_that_has_just_opened_their_session)
+{
+    const struct client_engine *client = ((struct shared_client *)caller)->queue.client;
+    world.round_trip_ns = 400 * MS;
+    for (unsigned i = 0; client->extras.items[0].state != EXTRA_OPENING; i++) {
+        cr_assert_lt(i, 1000);
+        (void)keep_busy(300, 1);
+    }
+    world.carry_out = answer_only_openings;
+    start_calls(DGRAFT_CALLER_QUERY, 1, 4);
+    sleep_for(900 * MS);
+    cr_assert_gt(leader.opened, 1);
+    cr_assert_leq(world.servers[2].requests + world.servers[3].requests, 5);
+    world.carry_out = carry_out;
+    finish_and_check_outcomes();
 }
 
 Test(window, grows_again_on_a_path_that_has_become_longer_under_load)
