@@ -87,6 +87,20 @@ static bool keep_busy(struct sim_busy *busy, uint64_t duration_ns)
     return holds;
 }
 
+/* Without a relay, only a link that a balancer happens to draw to the leader is of use. No window grows until then. */
+static bool await_link_to_leader(struct sim_busy *busy)
+{
+    struct sim_life_world *world = busy->caller.client->world;
+    const enum sim_balancer balancer = world->callers->balancer;
+    const bool must_draw = balancer == SIM_BALANCER_MIXED || balancer == SIM_BALANCER_FIREWALL;
+    const uint64_t until_ns = world->now_ns + SETTLE_NS;
+    bool holds = true;
+    while (holds && must_draw && busy->caller.client->client->status_poll.leader == 0 && world->now_ns < until_ns) {
+        holds = keep_busy(busy, STEP_NS);
+    }
+    return holds;
+}
+
 static bool widen_window(struct sim_busy *busy)
 {
     struct sim_life_world *world = busy->caller.client->world;
@@ -199,7 +213,7 @@ bool sim_callers_survive_busy_load(struct sim_callers_client *client)
     busy.caller.queries = sim_random_chance(world->random, SIM_PERCENT(50)) ? SIM_PERCENT(20) : 0;
 
     const enum mishap mishap = mishap_of(world->run->options.seed);
-    bool holds = widen_window(&busy);
+    bool holds = await_link_to_leader(&busy) && widen_window(&busy);
     if (mishap != MISHAP_NONE && sim_random_chance(world->random, SIM_PERCENT(70))) {
         busy.caller.steady.timeout_ns = sim_life_draw_ms(world, 500, 2000);
     }
