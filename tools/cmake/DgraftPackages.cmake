@@ -63,6 +63,8 @@ if(TARGET dgraft_sqlite)
 endif()
 set(CPACK_DEBIAN_SQLITE_PACKAGE_NAME dgraft-sqlite)
 set(CPACK_DEBIAN_SQLITE_PACKAGE_SECTION database)
+# A program that links both libraries would find an older one's functions there, and pass them this one's replica.
+set(CPACK_DEBIAN_SQLITE_PACKAGE_BREAKS "${CPACK_DEBIAN_LIBRARY_PACKAGE_NAME} (<< ${PROJECT_VERSION})")
 set(CPACK_DEBIAN_SQLITE_PACKAGE_RECOMMENDS "dgraft-tools, sqlite3")
 set(CPACK_DEBIAN_SQLITE_PACKAGE_CONTROL_EXTRA "${packaging}/scripts/triggers"
     "${packaging}/scripts/sqlite/postinst" "${packaging}/scripts/sqlite/prerm" "${packaging}/scripts/sqlite/postrm")

@@ -4,16 +4,16 @@
 
 #include "node/client/feed/feed_call.h"
 
-/* The functions of caller.h that take no size have the result of version 0.5.0 for ever. `cause` is in its padding. */
+/* The blocking calls of caller.h write no more of a result, because bindings declare that struct themselves. */
 #define CALLER_RESULT_BYTES (offsetof(struct dgraft_replica_result, reply_size) + sizeof(size_t))
 
 _Static_assert(sizeof(void *) != 8 ||
                    (CALLER_RESULT_BYTES == 632 && offsetof(struct dgraft_replica_result, cause) == 611),
-               "programs that were built with 0.5.0's header keep working");
+               "bindings rely on this layout");
 
 /* With 32 bits, the layout depends on whether a uint64_t is aligned at 8 bytes, as on ARM, or at 4, as on x86. */
 _Static_assert(sizeof(void *) != 4 || CALLER_RESULT_BYTES == (_Alignof(struct dgraft_replica_result) == 8 ? 620 : 616),
-               "programs that were built with 0.9.0's header keep working");
+               "bindings rely on this layout");
 
 const struct client_frontend *dgraft_client_caller_frontend(void);
 
@@ -31,7 +31,7 @@ uint8_t *dgraft_client_call_encode(struct client_request *request, uint32_t prog
 bool dgraft_client_ticket_is_valid(const struct client_ticket *ticket);
 
 /* Fills in the result of a request that has ended. `answer` is a copy of its answer with a zero byte after it, and is
- * transferred; NULL if that is empty, or if there was no memory. Writes no field that is newer than version 0.5.0. */
+ * transferred; NULL if that is empty, or if there was no memory. Writes only CALLER_RESULT_BYTES of the result. */
 enum dgraft_replica_end dgraft_client_call_report(const struct client_request *request, uint8_t *answer,
                                                   size_t answer_bytes, struct dgraft_replica_result *result);
 

@@ -15,7 +15,7 @@ if(TARGET dgraft::dgraft OR PKG_CONFIG_FOUND)
 endif()
 find_package(dgraft 0.1 REQUIRED)
 # Every release up to this one is found, and no later one.
-foreach(version 0.1.0 0.1.1 0.2 0.3 0.4 0.5 0.6 0.7 0.8 0.9 0.10 ${dgraft_VERSION})
+foreach(version 0.10 ${dgraft_VERSION})
     find_package(dgraft ${version} REQUIRED)
 endforeach()
 foreach(version 0.99 99)
