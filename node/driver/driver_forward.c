@@ -28,7 +28,7 @@ static void update_early_commit(struct dgraft_driver *driver, dgraft_node_id id)
         return;
     }
 
-    const enum early_commit wish = may_announce_to(driver, id) ? EARLY_COMMIT_IF_ASKED : EARLY_COMMIT_NOT;
+    const enum early_commit wish = may_announce_to(driver, id) ? EARLY_COMMIT_IF_FORWARDING : EARLY_COMMIT_NOT;
     if (dgraft_forwarder_early_commit_event(&driver->forwarder, id, wish, &event)) {
         dgraft_driver_step(driver, &event);
     }

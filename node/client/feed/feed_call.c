@@ -39,9 +39,7 @@ void dgraft_client_read_feed_refusal(const struct client_request *request, const
     if (request->kind == FEED_LOG || refusal == CALLER_REJECTED) {
         (void)snprintf(out->why, sizeof out->why, "%.*s", text_bytes, text);
     } else if (refusal == CALLER_DECLINED) {
-        (void)snprintf(out->why, sizeof out->why,
-                       "%.100s serves no events: %.*s (raftd and replica.h serve them from dgraft 0.10.0 on)", server,
-                       text_bytes, text);
+        (void)snprintf(out->why, sizeof out->why, "%.100s serves no events: %.*s", server, text_bytes, text);
     } else if (refusal == CALLER_GAP) {
         (void)snprintf(out->why, sizeof out->why, "the feed has a gap: %.*s; read the state again", text_bytes, text);
     } else {
