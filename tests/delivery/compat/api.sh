@@ -1,6 +1,7 @@
 #!/bin/bash
 # api.sh INCLUDE: prints what the public headers in INCLUDE/dgraft declare, one thing a line: headers, constants,
-# enumerators with their numbers, types, the fields of each struct with their places, and functions.
+# enumerators with their numbers, types, the fields of each struct with their places, and functions. It also prints the
+# sizes of the structs that must not grow, because functions without the suffix of link_names.h take them.
 #
 # clang prints all declarations in one form, whatever the headers' layout is. Its versions differ in where they print
 # attributes, so it is not shown any; in the spelling of bool; and in (void) for (). Left out are alignments and the
@@ -18,6 +19,10 @@ for header in dgraft/*.h; do
 done
 
 clang "${options[@]}" -E -dM "$all" | sed -nE '/_H $/d; s/^#define (DGRAFT_[A-Z0-9_]+).*/constant \1/p' | sort
+clang "${options[@]}" -fsyntax-only -Xclang -fdump-record-layouts-complete "$all" | awk '
+    / 0 \| struct / && name == "" { name = $4; fields = 0 }
+    name != "" { fields++ }
+    /sizeof=/ { if (name ~ /^dgraft_(kv_|feed_|caller_|replica_(member|command|check_report)$)/) print "fixed", name, fields - 2, "fields", $2; name = "" }'
 clang "${options[@]}" -fsyntax-only -Xclang -ast-print "$all" |
     sed -E '/^[a-z]/s/\(void\)( \{|;)$/()\1/; s/ _Alignas\([^;]*\)//; s/_Bool/bool/g; s/\[[0-9]+\]/[]/g' | awk '
     /^(struct|enum) dgraft_[a-z0-9_]+ \{$/ { kind = $1; name = $2; place = 0; next }

@@ -135,6 +135,16 @@ serve_sqlite() {
     DGRAFT_WITHOUT_KEY=1 launch "$1" "$2/bin/dgraft-sqlite" serve "m$1" "${@:3}"
 }
 
+# start_archiver: runs `raftctl archive` on stored-archive, as process 9.
+start_archiver() {
+    launch 9 raftctl archive stored-archive --every 100ms
+    await archive_has files/large
+}
+
+archive_has() { # KEY
+    raftctl list --files stored-archive 2>&1 | grep -x "$1" >/dev/null
+}
+
 # holds N CONDITION: on the status of node N.
 holds() {
     { raftctl status --json || true; } | jq -ne "input | any(.servers[].status; .node == $1 and ($2))"

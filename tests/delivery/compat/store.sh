@@ -50,6 +50,9 @@
 # From 0.9.0, both continued from 0.8.0's `kept`:
 #   continued  the log has segments of the versions 1 and 2, and the kept ones have version 1
 #   outgrown   the kept segments have both versions, and only they have the third value of the key `point`
+# From 0.10.0, whose `kept` has a `kept/clock`:
+#   archive    a cluster of one, and its archive: a backup, and pieces with two values of the key `point`
+#   recovered  a cluster of three that was restored from an archive with the default skip, and has run since
 #
 # Each also has the files that were loaded into it, as `files`.
 set -euo pipefail
@@ -437,6 +440,32 @@ make_outgrown() {
     raftctl snapshot
     patiently holds 1 ".snapshots.compacted > $(cat stored-later-index)"
     stop TERM 1
+}
+
+make_archive() {
+    alone
+    start_archiver
+    raftctl put point early | sed 's/.*entry //' >stored-index
+    await archive_has point
+    raftctl put point late
+    raftctl put last value
+    await archive_has last
+    stop TERM 9 1
+}
+
+make_recovered() {
+    local node
+    make_archive
+    rm -r n1
+    DGRAFT_SERVERS=$(servers 1 2 3)
+    for node in 1 2 3; do
+        raftctl restore "n$node" --from stored-archive --cluster restored --node "$node" --members "$(members 3)"
+        start_version "$node" "$prefix/bin"
+    done
+    raftctl put point restored --timeout 60 | sed 's/.*entry //' >stored-index
+    patiently settled "$prefix/bin"
+    stop TERM 1 2 3
+    rm -r stored-archive
 }
 
 shopt -s nullglob

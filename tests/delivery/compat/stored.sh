@@ -52,10 +52,10 @@ check_restored() {
     jq -e 'all(.servers[].status; .commit > 1000000)' status.json >/dev/null || die 'the indexes do not continue'
 }
 
-# had_value INDEX_FILE VALUE: a restore of n1 to that index gives the key `point` this value.
+# had_value INDEX_FILE VALUE [SOURCE]: a restore of n1, or of SOURCE, to that index gives the key `point` this value.
 had_value() {
     mv n1 stored-old
-    raftctl restore n1 --from stored-old --to "$(cat "$1")" --cluster again --node 1 --members "$(members 1)" >format.out
+    raftctl restore n1 --from "${3:-stored-old}" --to "$(cat "$1")" --cluster again --node 1 --members "$(members 1)" >format.out
     cluster 1 && patiently whole 1
     [ "$(raftctl get point --timeout 60)" = "$2" ] || die "the restore has not gone back to the value $2"
     stop TERM 1
@@ -67,6 +67,24 @@ check_kept() {
     had_value stored-index early
     cluster 1 --keep-log 48h && patiently whole 1
     [ "$(raftctl get point --timeout 60)" = "$1" ] || die 'the node has gone back'
+}
+
+# The archive gives both values, and today's archiver continues it.
+check_archive() {
+    had_value stored-index early stored-archive
+    cluster 1 && patiently whole 1
+    start_archiver
+    raftctl put newer value --timeout 60 | sed 's/.*entry //' >stored-newer-index
+    await archive_has newer
+    stop TERM 9 1
+    had_value stored-newer-index late stored-archive
+}
+
+check_recovered() {
+    cluster 3 && patiently whole 3
+    [ "$(raftctl get point --timeout 60)" = restored ] || die 'a write after the restore is lost'
+    jq -e --argjson index "$(cat stored-index)" '$index > 1e9 and all(.servers[].status; .commit > $index and .term > 1e6)' \
+        status.json >/dev/null || die 'the skipped indexes or terms are forgotten'
 }
 
 # check_both_versions FILE...: these segments have the versions 1 and 2.
@@ -235,6 +253,7 @@ check() {
     continued) check_both_versions n1/log-* ;;
     outgrown) check_both_versions n1/kept/log-* ;;
     restored | suspect | unsaved | replaced | aside | callers | stream | allocated | torn) "check_$1" ;;
+    archive | recovered) "check_$1" ;;
     sqlite | stranded) DGRAFT_WITHOUT_KEY=1 "check_$1" 2> >(grep -v 'there is no key' >&2) ;;
     bookmark) reports 'count 7 applied 1 loaded 0' add report ;;
     lost)

@@ -49,7 +49,6 @@ leaders_scheme=udp+tcp://
 for leader in 1 2; do
     start_member $leader "$leaders_scheme"
     start_member $((3 - leader)) udp+tcp://
-    patiently raftctl upgrade 2
     for prefix in "${prefixes[@]}"; do
         patiently raftctl transfer $leader
         use_clients "$prefix" "tcp://$(at $((3 - leader)))" >out

@@ -22,12 +22,14 @@ raftctl key new cluster.key >/dev/null
 raftctl key callers cluster.key callers.key >/dev/null
 export DGRAFT_KEY=callers.key
 
-# The program is built once, with the release. The shared library decides which version it has.
-compile "$release" "$here/programs/0.6.0/waiting_member.c" member.o
-gcc member.o "$release/lib/libdgraft_shared.so.0" -o member
 for node in 1 2; do
-    LD_LIBRARY_PATH=${prefixes[node]}/lib launch $node ./member n$node $node "$(members 2)" cluster.key
+    build_member "${prefixes[node]}" member$node programs/0.6.0/waiting_member.c
+    build_member "${prefixes[node]}" async_calls$node clients/0.7.0/async_calls.c
+    launch $node ./member$node n$node $node "$(members 2)" cluster.key
 done
+
+# The blocking calls have fixed structs, so the release's binary must work with both libraries.
+gcc member1.o "$release/lib/libdgraft_shared.so.0" -Wl,-z,lazy -o caller
 
 # leads_and_keeps N COUNT: makes member N the leader, which keeps so many questions. It keeps none for a caller that polls.
 leads_and_keeps() {
@@ -60,12 +62,12 @@ wait_across_transfer() {
 
 # call_async ask|submit
 call_async() {
-    local leader prefix
+    local leader version
     for leader in 1 2; do
         patiently raftctl transfer $leader --key cluster.key
-        for prefix in "${prefixes[@]}"; do
-            LD_LIBRARY_PATH=$prefix/lib ./async_calls "$1" "$DGRAFT_SERVERS" callers.key ||
-                die "asynchronous calls of $prefix fail with leader $leader"
+        for version in 1 2; do
+            ./async_calls$version "$1" "$DGRAFT_SERVERS" callers.key ||
+                die "asynchronous calls of ${prefixes[version]} fail with leader $leader"
         done
     done
 }
@@ -73,15 +75,13 @@ call_async() {
 for leader in 1 2; do
     patiently leads_and_keeps $leader 0
     for prefix in "${prefixes[@]}"; do
-        LD_LIBRARY_PATH=$prefix/lib ./member --call "$DGRAFT_SERVERS" callers.key >out ||
+        LD_LIBRARY_PATH=$prefix/lib ./caller --call "$DGRAFT_SERVERS" callers.key >out ||
             die "a caller of $prefix fails with leader $leader"
         patiently has_cause "$prefix" refused nonsense
         patiently has_cause "$prefix" not_yet 9
     done
     wait_across_transfer $leader $((3 - leader))
 done
-compile "$release" "$here/clients/0.7.0/async_calls.c" async_calls.o
-gcc async_calls.o "$release/lib/libdgraft_shared.so.0" -o async_calls
 call_async ask
 call_async submit
 DGRAFT_KEY=cluster.key refuse_nothing 1 2
