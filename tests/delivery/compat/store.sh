@@ -54,6 +54,8 @@
 #   archive    a cluster of one, and its archive: a backup, and pieces with two values of the key `point`
 #   recovered  a cluster of three that was restored from an archive with the default skip, and has run since
 #
+# From 0.10.0 on, a new cluster waits for all initial members, so `five` and `joined` cannot be made.
+#
 # Each also has the files that were loaded into it, as `files`.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
