@@ -27,7 +27,7 @@ set(CPACK_DEBIAN_LIBRARY_DESCRIPTION "Raft consensus library
 ${about}
 This package has the shared library.")
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS ON)
-set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS_POLICY ">=")
+set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS_POLICY "=") # a later version may have another layout: see link_names.h
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_CONTROL_EXTRA "${packaging}/scripts/triggers")
 
 # A program that links the archive also links the libraries that it uses. CMake finds them by pkg-config, too.

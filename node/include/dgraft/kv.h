@@ -95,8 +95,8 @@ enum dgraft_kv_end dgraft_kv_delete(struct dgraft_kv *kv, const void *key, size_
 
 /* ---- Compare-and-set. ----
  *
- * These calls check a condition and make the change in one step, or return CONDITION_FAILED. A cluster that began
- * before 0.10.0 needs `raftctl upgrade` once, and until then they return NOT_DONE. */
+ * These calls check a condition and make the change in one step, or return CONDITION_FAILED. A cluster with
+ * command version 1 needs `raftctl upgrade` once, and until then they return NOT_DONE. */
 
 /* Stores a value if the key does not exist. */
 enum dgraft_kv_end dgraft_kv_put_if_absent(struct dgraft_kv *kv, const void *key, size_t key_size, const void *value,

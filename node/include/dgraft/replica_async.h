@@ -45,7 +45,6 @@ struct dgraft_replica_call {
 
     /* For a read: reads this member's state as it is. That needs no other member, but the state may be stale. */
     bool local;
-    unsigned char reserved[7]; /* 0 */
 
     /* For the _with functions. If this is set, `timeout_ms` counts from this member's last progress, so the call waits
      * for as long as the member is catching up. The member makes progress while it transfers, commits or applies a

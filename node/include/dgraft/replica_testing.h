@@ -54,7 +54,6 @@ struct dgraft_replica_check_options {
     bool same_time_zone;
     bool same_locale;
     bool same_rounding;
-    unsigned char reserved[5]; /* 0 */
 
     /* For a program with `commit`: opens or creates its store in `folder`, as at a start. Returns the program's options
      * with the stored `bookmark`, or NULL on failure. They must stay valid, so make them static. Each process of the

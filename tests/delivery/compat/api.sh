@@ -31,7 +31,6 @@ clang "${options[@]}" -fsyntax-only -Xclang -ast-print "$all" |
     kind == "enum" { print "enumerator " $0 }
     kind == "struct" && /^union \{$/ { name = name " union"; next }
     kind == "struct" && /^\} / { sub(/ union$/, "", name); place++; next }
-    kind == "struct" && !/ reserved(\[\])?$/ { print "field " name (name ~ / union$/ ? " " : " " ++place " ") $0; next }
-    kind == "struct" { place++ }
+    kind == "struct" && !/ reserved(_later)?(\[\])?$/ { print "field " name (name ~ / union$/ ? " " : " " ++place " ") $0; next }
     /^typedef .*dgraft_/ { sub(/;$/, ""); sub(/^typedef/, "type"); print }
     /^[a-z].*[ *]dgraft_[a-z0-9_]+\(.*\)( \{|;)$/ && !/^typedef/ { sub(/^static inline /, ""); sub(/( \{|;)$/, ""); print "function " $0 }'

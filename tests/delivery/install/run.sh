@@ -160,5 +160,6 @@ say 'replica.h, caller.h, kv.h and test_cluster.h, with all warnings'
 for compiler in 'gcc -std=c11 -x c' 'clang -std=c11 -x c' 'g++ -std=c++17 -x c++' 'g++ -std=c++20 -x c++' 'clang++ -std=c++17 -x c++' \
     'clang++ -std=c++20 -x c++'; do
     # shellcheck disable=SC2086 # a compiler and its options
-    $compiler -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Werror -fsyntax-only "$prefix/include/dgraft/"{replica,caller,kv,test_cluster}.h
+    $compiler -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Werror -fsyntax-only -I"$prefix/include" \
+        "$prefix/include/dgraft/"{replica,caller,kv,test_cluster}.h
 done

@@ -149,7 +149,7 @@ class Client(Connected[PooledConnection]):
         """Stores `value` if the key has the value `expected`, in one step, and returns whether it did.
 
         None stands for a key that does not exist: as `expected` it creates a key, and as `value` it removes one. Raises
-        NotDone in a cluster that began before 0.10.0, until `raftctl upgrade` has been run once."""
+        NotDone in a cluster with command version 1, until `raftctl upgrade` has been run once."""
         return self._usable().wait(_compare_and_set(key, expected, value))
 
     def list(self, prefix: Data = b'', *, limit: int | None = None) -> dict[bytes, bytes]:

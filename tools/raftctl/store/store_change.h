@@ -9,7 +9,7 @@
 
 /* The end of both commands' help. */
 #define STORE_CONDITION_HELP                                                                                           \
-    "If the condition does not hold, nothing is changed, and the exit code is 3. A cluster that began before 0.10.0 "  \
+    "If the condition does not hold, nothing is changed, and the exit code is 3. A cluster with command version 1 "    \
     "needs `raftctl upgrade` once."
 
 /* Sends a change whose key and value are within their limits, and returns the exit code. After success *index is its

@@ -130,3 +130,10 @@ struct dgraft_replica *dgraft_sqlite_replica(struct sqlite3 *db)
     }
     return replica;
 }
+
+/* The same under its plain name, for dlsym and other languages. */
+struct dgraft_replica *sql_plain_replica(struct sqlite3 *db) __asm__("dgraft_sqlite_replica");
+struct dgraft_replica *sql_plain_replica(struct sqlite3 *db)
+{
+    return dgraft_sqlite_replica(db);
+}
