@@ -9,11 +9,6 @@
 #ifndef DGRAFT_SQLITE_H
 #define DGRAFT_SQLITE_H
 
-#include <dgraft/link_names.h>
-
-/* Otherwise a libdgraft_sqlite of another version could return a replica to this version's libdgraft. */
-DGRAFT_LINK(dgraft_sqlite_replica)
-
 #ifdef __cplusplus
 extern "C" {
 #endif
