@@ -33,8 +33,7 @@ DGRAFT_LINK(dgraft_replica_submit_with)
 DGRAFT_LINK(dgraft_replica_transfer)
 DGRAFT_LINK(dgraft_replica_upgrade)
 
-/* Otherwise a libdgraft_sqlite of another version could return a replica to these functions. sqlite.h cannot say this
- * itself, because it may be installed without the other headers. */
+/* As in sqlite.h, which comes with another package, and so may be of an older version. */
 DGRAFT_LINK(dgraft_sqlite_replica)
 /* clang-format on */
 

@@ -7,7 +7,6 @@
 #include "wire/posix/min_max.h"
 #include "wire/posix/standard_error.h"
 
-#include <dgraft/replica.h> /* gives dgraft_sqlite_replica its suffix */
 #include <dgraft/sqlite.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -9,6 +9,15 @@
 #ifndef DGRAFT_SQLITE_H
 #define DGRAFT_SQLITE_H
 
+/* The suffix keeps a replica from passing between libraries of different versions. This header may be installed without
+ * the others, and then a program has no function to pass a replica to. */
+#if defined(__has_include)
+#if __has_include(<dgraft/link_names.h>)
+#include <dgraft/link_names.h>
+DGRAFT_LINK(dgraft_sqlite_replica)
+#endif
+#endif
+
 #ifdef __cplusplus
 extern "C" {
 #endif
