@@ -12,7 +12,7 @@ add_library(simulator STATIC
     campaign/sim_trace.c
     checks/sim_causes.c checks/sim_check.c checks/sim_check_disk.c checks/sim_check_sessions.c
     checks/sim_check_snapshot.c checks/sim_check_versions.c checks/sim_check_wire.c checks/sim_health.c
-    checks/sim_linear.c checks/sim_members.c checks/sim_tree.c
+    checks/sim_linear.c checks/sim_members.c checks/sim_target.c checks/sim_tree.c
     feed/sim_feed.c feed/sim_feed_check.c feed/sim_feed_consumers.c
     host/sim_host.c
     kv/sim_kv.c kv/sim_kv_check.c kv/sim_kv_clients.c kv/sim_kv_nodes.c kv/sim_kv_operator.c kv/sim_kv_steady.c

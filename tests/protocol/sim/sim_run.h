@@ -393,6 +393,8 @@ struct sim_run {
     struct sim_crowd *crowd;          /* owned; NULL: the session table was not filled */
     dgraft_index flawed_at;           /* the entry at which a member was made to differ; 0: none */
     struct dgraft_read diverged_read; /* on the member with that flaw */
+    char miss[SIM_FINDING_BYTES];     /* the first target that was missed; empty: none */
+    uint64_t miss_steps;              /* `steps` at that moment */
 };
 
 struct sim_result {
@@ -403,9 +405,10 @@ struct sim_result {
     uint32_t nodes;
     struct sim_counts counts;
     char finding[SIM_FINDING_BYTES]; /* empty: none */
+    bool is_miss;                    /* the finding is only a missed target, after `steps` */
 };
 
-/* Runs one seed to its end, or to the first finding. */
+/* Runs one seed to its end, or until it breaks a rule of safety or progress. */
 void sim_run(const struct sim_options *options, struct sim_result *result);
 
 /* What the queue plans. */
@@ -671,7 +674,7 @@ bool sim_calls_take_change(struct sim_run *run, enum dgraft_change_kind kind, dg
 bool sim_calls_take_upgrade(struct sim_run *run, uint32_t version);
 /* Returns whether an operation is under way. */
 bool sim_calls_operating(const struct sim_run *run);
-/* L-CALL and L-READ. */
+/* L-CALL and T-READ. */
 bool sim_calls_healed(struct sim_run *run);
 /* L-STEADY for a member, in some seeds. */
 bool sim_calls_steady(struct sim_run *run);
@@ -684,7 +687,7 @@ void sim_calls_free(struct sim_run *run);
 bool sim_low_on_space(struct sim_run *run);
 
 /* sim_transfers.c */
-/* L-LINK: a transfer over a slow link costs no election, and sends little more than its bytes. */
+/* L-LINK and T-LINK: a transfer over a slow link costs no election, and sends little more than its bytes. */
 bool sim_transfers(struct sim_run *run);
 
 /* sim_leaders.c */
@@ -706,7 +709,7 @@ bool sim_health(struct sim_run *run);
 
 /* sim_lag.c */
 
-/* L-LAG: slow followers hold the leader back, but do not stop it. */
+/* T-LAG and L-LAG: slow followers hold the leader back, but do not stop it. */
 bool sim_lag(struct sim_run *run);
 
 /* sim_skew.c */

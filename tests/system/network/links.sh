@@ -2,7 +2,7 @@
 # shellcheck disable=SC2154 # tests/system/network/one sets raftd
 # Cases with three hosts (hosts.sh) that each send through a slow link. Transfers over such links must complete, and
 # must not overrun the link's queue. Their bytes and elections are only printed, because a pause of any process adds to
-# both. The simulator limits them (L-LINK in tests/protocol/sim/acts/sim_transfers.c).
+# both. The simulator limits them (T-LINK in tests/protocol/sim/acts/sim_transfers.c).
 
 # Three hosts for `shape`. The limit is in a switch, where the sender's socket does not notice it.
 hosts_behind_switches() {

@@ -14,7 +14,7 @@
  *   I-LOCAL   A local read is done, whatever else waits, unless slow callbacks use up its time.
  *   I-LOOK    No `look` runs after the deadline of its read.
  *   L-CALL    When faults have ended, no retry is UNKNOWN, and a member that was removed ends its calls at once.
- *   L-READ    A read takes about as long as a command, also behind a backlog. */
+ *   T-READ    A read takes about as long as a command, also behind a backlog. */
 #ifndef SIM_CALLS_H
 #define SIM_CALLS_H
 

@@ -1,8 +1,11 @@
 /* Followers whose programs are slower than the leader's, in the healthy cluster at the end of a run.
  *
- *   L-LAG  in the act "lag", clients offer more commands than the followers can apply. After some seconds a majority
- *          needs little more than a second for what is committed, and commands are still being committed */
+ *   L-LAG  in the act "lag", clients offer more commands than the followers can apply. After some seconds, commands
+ *          are still being committed
+ *   T-LAG  they are at least a quarter of what the followers can apply, and a majority needs little more than a second
+ *          for what is committed */
 #include "sim_stage.h"
+#include "tests/protocol/sim/checks/sim_target.h"
 #include "wire/posix/min_max.h"
 
 #define COMMAND_MIN_NS (4 * NS_PER_MS)
@@ -63,13 +66,16 @@ static bool check_backlogs(const struct trial *trial, dgraft_index commit_before
         near |= backlog_ns <= BACKLOG_MAX_NS ? dgraft_node_set_of(node->id) : 0;
     }
 
+    if (commit == commit_before) {
+        return sim_check_fail(&run->check, "L-LAG: slow followers let no command through in two seconds");
+    }
     if (!dgraft_node_set_majority(near, trial->voters)) {
-        return sim_check_fail(&run->check, "L-LAG: of the voters %llx, only %llx are near the commit index %llu",
-                              (unsigned long long)trial->voters, (unsigned long long)near, (unsigned long long)commit);
+        sim_target_miss(run, "T-LAG: of the voters %llx, only %llx are near the commit index %llu",
+                        (unsigned long long)trial->voters, (unsigned long long)near, (unsigned long long)commit);
     }
     if (commit - commit_before < MEASURE_NS / COMMAND_MAX_NS / 4) {
-        return sim_check_fail(&run->check, "L-LAG: slow followers let only %llu commands through in two seconds",
-                              (unsigned long long)(commit - commit_before));
+        sim_target_miss(run, "T-LAG: slow followers let only %llu commands through in two seconds",
+                        (unsigned long long)(commit - commit_before));
     }
     return true;
 }

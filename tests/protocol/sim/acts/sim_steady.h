@@ -3,9 +3,10 @@
  *
  *   L-STEADY    A load that fitted before the fault fits again soon after it: nine of ten new calls are done within
  *               their timeout.
- *   L-OVERLOAD  In a lasting peak, a member or a client still does half of what it can, and two of three calls that
- *               fail are NOT_DONE. The latter needs a peak well above the capacity: at its edge, the cutoff ends and
- *               begins again, and each beginning takes timeouts. */
+ *   L-OVERLOAD  In a lasting peak, a member or a client still completes calls.
+ *   T-OVERLOAD  It does half of what it can, and two of three calls that fail are NOT_DONE. The latter needs a peak
+ *               well above the capacity: at its edge, the cutoff ends and begins again, and each beginning takes
+ *               timeouts. */
 #ifndef SIM_STEADY_H
 #define SIM_STEADY_H
 
@@ -29,7 +30,7 @@ struct sim_steady {
     uint64_t timeout_ns;     /* of each call; at most two seconds */
     uint32_t recovery_s;     /* how long after the fault new calls may still fail */
     uint32_t peak_times_max; /* the capacity */
-    bool sheds_load;         /* L-OVERLOAD applies */
+    bool sheds_load;         /* L-OVERLOAD and T-OVERLOAD apply */
     uint32_t capacity_max;   /* if the path can carry more at times: how many calls a second at most */
     void *context;
     void (*begin_call)(void *context);

@@ -1,14 +1,15 @@
 /* At the end of a run, a healthy cluster moves bulk data over slow links that lose only what their queues cannot hold:
- * large commands to all followers, a backlog of small ones to a follower that was away, and a snapshot. L-LINK: no
- * transfer costs an election, or sends more than 1.1 times its bytes, and the link does not stand idle for long.
+ * large commands to all followers, a backlog of small ones to a follower that was away, and a snapshot. Then a follower
+ * catches up beside a steady load that takes three fifths of the link, in some seeds with slow syncs. Last, commands go
+ * over fast links that lose nothing, and whose delays differ by less than a quarter of a round trip.
  *
- * L-SPARE: beside a steady load that takes three fifths of the link, a follower catches up from the log or a snapshot
- * on the rest, and no command waits for long. That also holds if slow syncs make every commit late.
- *
- * It also takes commands over fast links that reorder and lose nothing. L-REORDER: if the delays differ by less than a
- * quarter of a round trip, no append is refused, and the commands take at most 1.5 times as long as on the same links
- * with the longest delay. They may send no more bytes than a transfer. */
+ *   L-LINK, L-SPARE, L-REORDER  in these three scenes, no transfer costs an election, and the link does not stand idle
+ *                               for long. No command of the steady load comes near a timeout
+ *   T-LINK     no transfer sends more than 1.1 times its bytes
+ *   T-SPARE    the follower takes only the rest of the link, so that no command waits for long
+ *   T-REORDER  no append is refused, and the commands take at most 1.5 times as long as with the longest delay */
 #include "sim_stage.h"
+#include "tests/protocol/sim/checks/sim_target.h"
 #include "tests/protocol/sim/sim_run.h"
 #include "wire/posix/min_max.h"
 
@@ -16,6 +17,7 @@
 
 #define ELECTION_TIMEOUT_NS (300 * NS_PER_MS) /* raftd's, for which a link of 1 Mbit/s must be enough */
 #define SETTLE_NS           (20 * ELECTION_TIMEOUT_NS)
+#define CALL_TIMEOUT_NS     (5 * NS_PER_S) /* half of what a call may take by default */
 #define TRANSFER_BYTES      600000u
 #define UNCOMMITTED_BYTES   200000u
 #define STEP_NS             (5 * NS_PER_MS)
@@ -141,8 +143,8 @@ static bool finish(struct transfer *transfer)
                    (unsigned long long)((run->now_ns - transfer->began_ns) / NS_PER_MS), (unsigned long long)sent,
                    (unsigned long long)transfer->bytes);
     if (sent * 10 > transfer->bytes * 11) {
-        return sim_check_fail(&run->check, "%s: %s sends %llu bytes for %llu", transfer->rule, transfer->name,
-                              (unsigned long long)sent, (unsigned long long)transfer->bytes);
+        sim_target_miss(run, "T-LINK: %s sends %llu bytes for %llu", transfer->name, (unsigned long long)sent,
+                        (unsigned long long)transfer->bytes);
     }
 
     run->counts.of[SIM_COUNT_ACT_LINK]++;
@@ -218,8 +220,11 @@ static bool finish_beside_load(struct transfer *transfer)
         if (oldest < run->operation_count) {
             longest_ns = dgraft_max(longest_ns, run->now_ns - run->operations[oldest]->begun_ns);
         }
+        if (longest_ns > CALL_TIMEOUT_NS) {
+            return sim_check_fail(&run->check, "L-SPARE: commands time out beside %s", transfer->name);
+        }
         if (longest_ns > LOAD_LATENCY_NS + (transfer->has_slow_syncs ? SLOW_COMMIT_NS : 0)) {
-            return sim_check_fail(&run->check, "L-SPARE: commands wait for %s", transfer->name);
+            sim_target_miss(run, "T-SPARE: commands wait for %s", transfer->name);
         }
         if (!go_on(transfer)) {
             return false;
@@ -286,11 +291,10 @@ static void send_reordered(struct transfer *transfer, uint32_t command_bytes)
     rates->delay_min_ns -= rates->delay_max_ns / sim_random_between(&run->acts_random, 5, 100);
     const uint64_t reordered_ns = ordered_ns != 0 ? time_commands(transfer, command_bytes) : 0;
     if (reordered_ns != 0 && run->counts.of[SIM_COUNT_APPEND_REFUSE] != refusals) {
-        (void)sim_check_fail(&run->check, "L-REORDER: an append is refused, although none was lost");
+        sim_target_miss(run, "T-REORDER: an append is refused, although none was lost");
     } else if (2 * reordered_ns > 3 * ordered_ns) {
-        (void)sim_check_fail(&run->check, "L-REORDER: commands of %u bytes take %llu ms instead of %llu", command_bytes,
-                             (unsigned long long)(reordered_ns / NS_PER_MS),
-                             (unsigned long long)(ordered_ns / NS_PER_MS));
+        sim_target_miss(run, "T-REORDER: commands of %u bytes take %llu ms instead of %llu", command_bytes,
+                        (unsigned long long)(reordered_ns / NS_PER_MS), (unsigned long long)(ordered_ns / NS_PER_MS));
     }
     *rates = before;
 }

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -80,7 +81,7 @@ void sim_report(const struct sim_replay *replay)
         if (file != NULL) {
             setvbuf(file, NULL, _IOLBF, 0);
         }
-        alarm(HANG_SECONDS);
+        (void)setrlimit(RLIMIT_CPU, &(struct rlimit){HANG_SECONDS, HANG_SECONDS});
         sim_run(&options, &result);
         if (file != NULL) {
             fflush(file);

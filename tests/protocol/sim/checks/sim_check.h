@@ -173,16 +173,16 @@ bool sim_ghost_any_disk_holds(const struct sim_check *check, const struct sim_gh
 /* The same for the lost disk alone. */
 bool sim_ghost_lost_disk_holds(const struct sim_ghost *ghost, struct dgraft_position position);
 
-/* Notes a broken rule; only the first one counts. Returns false, so that the caller can return that. */
+/* Notes a broken rule of safety or progress (sim_target.h); only the first one counts. Returns false, so that the caller can return that. */
 bool sim_check_fail(struct sim_check *check, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* Returns whether a rule was broken. */
 bool sim_check_broken(const struct sim_check *check);
 
-/* Returns whether the finding is one of liveness. The names of those rules begin with "L-". */
+/* Returns whether the finding is one of progress. The names of those rules begin with "L-". */
 bool sim_check_is_stalled(const struct sim_check *check);
 
-/* Forgets a finding of liveness, so that one of safety can take its place. The trace shows both. */
+/* Forgets a finding of progress, so that one of safety can take its place. The trace shows both. */
 void sim_check_drop_stall(struct sim_check *check);
 
 /* Call it when a node sends a datagram; `to` is 0 for a client. */

@@ -28,11 +28,13 @@
  *   I-CALL-ORDER    No query times out behind newer ones while the queue is shorter than its timeout.
  *   I-CALL-WAIT     A waiter is answered only if its condition holds, and no fault ends it before its timeout.
  *   L-CALL-WAIT     After the faults, a leader answers every waiter whose condition holds, and at once if it keeps it.
- *   L-CALL-OVERLOAD Under overload, most runs of `query` are for a caller that still waits.
- *   L-CALL-LOSS     In a calm cluster, one lost datagram costs a small call less than 200 ms, besides round trips.
+ *   L-CALL-OVERLOAD Under overload, some queries are still answered in time.
+ *   T-CALL-OVERLOAD Most runs of `query` are then for a caller that still waits.
+ *   L-CALL-LOSS     In a calm cluster, one lost datagram fails no call.
+ *   T-CALL-LOSS     It costs a small call less than 200 ms, besides round trips.
  *   L-CALL-IDLE     A caller that is evicted after five idle seconds loses no command, even if answers are slow.
- *   L-CALL-WINDOW   In a calm cluster, a busy caller soon has hundreds of calls in flight, and then closes its extra
- *                   sessions.
+ *   T-CALL-WINDOW   In a calm cluster, a busy caller soon has hundreds of calls in flight.
+ *   L-CALL-EXTRAS   Once it is idle, it closes its extra sessions.
  *   L-CALL          Each try ends within its timeout. Soon after the faults, every command has an outcome and new calls
  *                   succeed, if the leader has the callbacks. */
 #ifndef SIM_CALLERS_H

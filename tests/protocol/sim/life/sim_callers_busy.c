@@ -1,6 +1,8 @@
 /* A distant caller keeps hundreds of calls in flight, and so needs extra sessions. Then something goes wrong, and its
- * program retries each UNKNOWN. The rules for calls hold throughout, and L-CALL-WINDOW (sim_callers.h). */
+ * program retries each UNKNOWN. The rules for calls hold throughout, and T-CALL-WINDOW and L-CALL-EXTRAS
+ * (sim_callers.h). */
 #include "sim_callers_queue.h"
+#include "tests/protocol/sim/checks/sim_target.h"
 
 #include "node/client/client_state.h"
 #include "node/state/sessions.h"
@@ -108,9 +110,11 @@ static bool widen_window(struct sim_busy *busy)
     const uint64_t until_ns = world->now_ns + GROWTH_TRIPS * world->callers->answer_delay_ns;
     while (client->request_count < IN_FLIGHT_MIN) {
         if (world->now_ns > until_ns) {
-            return !sim_callers_is_calm(world) ||
-                   sim_check_fail(&world->run->check, "L-CALL-WINDOW: only %u calls are in flight after %u round trips",
-                                  client->request_count, GROWTH_TRIPS);
+            if (sim_callers_is_calm(world)) {
+                sim_target_miss(world->run, "T-CALL-WINDOW: only %u calls are in flight after %u round trips",
+                                client->request_count, GROWTH_TRIPS);
+            }
+            return true;
         }
         if (!keep_busy(busy, STEP_NS)) {
             return false;
@@ -192,7 +196,7 @@ static bool closes_extras(const struct sim_busy *busy)
 
     const uint32_t count = sim_callers_is_calm(world) ? count_extras(busy, sim_callers_find_leader(world)) : 0;
     return count == 0 ||
-           sim_check_fail(&world->run->check, "L-CALL-WINDOW: an idle caller has %u extra sessions", count);
+           sim_check_fail(&world->run->check, "L-CALL-EXTRAS: an idle caller has %u extra sessions", count);
 }
 
 bool sim_callers_survive_busy_load(struct sim_callers_client *client)

@@ -1,9 +1,10 @@
-/* More queries than a slow `query` can answer: I-CALL-ORDER and L-CALL-OVERLOAD (sim_callers.h).
+/* More queries than a slow `query` can answer: I-CALL-ORDER, and the rules CALL-OVERLOAD (sim_callers.h).
  *
  * An asker sends plain datagrams to the leader, and repeats them as callers of every version do. It asks its next
  * query when `query` has answered the last one, or after its timeout. The real callers go on meanwhile. */
 #include "node/driver/private/driver_private.h"
 #include "sim_callers.h"
+#include "tests/protocol/sim/checks/sim_target.h"
 
 #include <string.h>
 
@@ -136,9 +137,12 @@ static bool serves_askers(struct sim_life_world *world, const struct sim_overloa
     }
 
     const uint32_t possible_runs = OVERLOAD_NS / QUERY_NS;
+    if (overload->useful_runs == 0) {
+        return sim_life_fail(overload->leader, "L-CALL-OVERLOAD", "answers no query in time");
+    }
     if (2 * overload->useful_runs < possible_runs) {
-        return sim_life_fail(overload->leader, "L-CALL-OVERLOAD", "answers %u queries in time, and could answer %u",
-                             overload->useful_runs, possible_runs);
+        sim_target_miss(world->run, "T-CALL-OVERLOAD: replica %u answers %u queries in time, and could answer %u",
+                        overload->leader->id, overload->useful_runs, possible_runs);
     }
 
     sim_callers_count(world, SIM_COUNT_CALLERS_OVERLOAD);

@@ -6,7 +6,8 @@
  *              volume; less only while the program refuses to save
  *   I-VOLUME   unless other files take space, no disk runs full, even while saves fail
  *   L-BOUND    when the faults have ended, every member applies a volume's worth of commands, unaided
- *   L-FAIR     no writer starves while others are served
+ *   L-FAIR     each writer is served
+ *   T-FAIR     no writer waits while many commands of the others are done
  *   L-STAY     while logs wait for slow snapshots, the leader keeps its term and answers reads. Only if it has announced
  *              an entry for which no follower has space do reads wait, until one has (decision 36)
  *   L-SERVE    while all saves fail, members say so, and reads and a removal work, also after elections

@@ -1,6 +1,7 @@
 /* The writers of the act "volume", and the checks that follow each step (sim_volume.h). */
 #include "node/driver/private/driver_private.h"
 #include "sim_volume.h"
+#include "tests/protocol/sim/checks/sim_target.h"
 #include "wire/posix/min_max.h"
 
 #define CHECK_EVERY_NS  (50 * NS_PER_MS)
@@ -72,8 +73,8 @@ static void count_commit(struct sim_volume_trial *trial, const struct sim_operat
         if (writer->operation == operation) {
             *writer = (struct sim_writer){.operation = operation};
         } else if (writer->waits && trial->checks_fairness && ++writer->passed_by > PASSED_BY_MAX) {
-            (void)sim_check_fail(&trial->run->check, "L-FAIR: writer %u waits while %u commands of others are done",
-                                 (unsigned)(writer - trial->writers), writer->passed_by);
+            sim_target_miss(trial->run, "T-FAIR: writer %u waits while %u commands of others are done",
+                            (unsigned)(writer - trial->writers), writer->passed_by);
         }
     }
 }

@@ -1,4 +1,4 @@
-/* When commits count as late. L-SPARE of the simulator tries what follows from that on slow links. */
+/* When commits count as late. T-SPARE of the simulator tries what follows from that on slow links. */
 #include "node/driver/send/sender_yield.h"
 
 #include <criterion/criterion.h>
