@@ -50,7 +50,7 @@ dgraft_add_script(compat ci 200 tests/delivery/compat/run --build ${build}
 
 dgraft_add_script(campaign search 300 ${with_seed} tests/protocol/sim/run_campaign $<TARGET_FILE:dgraft_sim>)
 dgraft_add_script(explore search 200 tests/protocol/explore/run $<TARGET_FILE:dgraft_explore>)
-dgraft_add_script(mutants/drawn search 100 tests/mutants/drawn NEEDS dgraft_sim)
+dgraft_add_script(mutants/rotate search 600 tests/mutants/rotate NEEDS dgraft_sim)
 
 dgraft_add_script(install deliver 100 tests/delivery/install/run.sh ${build} NEEDS ${installed})
 dgraft_add_script(install/link_it deliver 60 ${gently} tests/delivery/install/link_it)
