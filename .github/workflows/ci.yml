@@ -30,9 +30,9 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [search, sanitize, deliver, system]
+        part: [search, sanitize, deliver, system, extra]
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    timeout-minutes: 360
     container:
       image: debian:bookworm
       options: --privileged --init
@@ -44,4 +44,4 @@ jobs:
           persist-credentials: false
       - run: tests/run --full ${{ matrix.part }}
         env:
-          DGRAFT_COMMIT: ${{ github.sha }}-${{ github.run_number }} # each night draws other seeds and cases
+          DGRAFT_COMMIT: ${{ github.sha }}-${{ github.run_number }} # each night draws other seeds

@@ -20,6 +20,7 @@ add_test(wholly echo "[SKIP] a::b: no AES\n${none}")
 add_test(empty echo "${none}")
 add_test(python echo "Ran 3 tests in 0.1s\n\nOK (skipped=1)")
 add_test(no_cases echo "Ran 0 tests in 0.0s\n\nOK")
+add_test(campaign echo "missed: seed 8: T-LINK")
 add_test(draws echo "drawn: seed 7")
 set_tests_properties(reason silent PROPERTIES SKIP_RETURN_CODE 77)
 END
@@ -41,6 +42,7 @@ expect '' 'a::b: this needs root 1 passed, 0 failed, 1 skipped exit 0' -R partly
 expect '' 'a::b: no AES 0 passed, 0 failed, 1 skipped exit 0' -R wholly
 expect true 'no router* 2 passed, 3 failed exit 1' -R 'passes|reason|partly|wholly'
 expect '' ' 2 passed, 1 failed exit 1' -R 'python|no_cases'
+expect '' 'campaign missed: seed 8: T-LINK 1 passed, 0 failed exit 0' -R campaign
 expect '' 'draws drew seed 7 1 passed, 0 failed exit 0' -R draws
 expect '' ' 0 passed, 1 failed exit 1' -R unknown
 expect '' ' 0 passed, 1 failed exit 1' --preset unknown

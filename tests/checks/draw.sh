@@ -1,5 +1,6 @@
 # shellcheck shell=bash
-# Draws tests from the commit's hash, so that one commit always runs the same ones, and the next commit runs others.
+# Draws for `tests/run --full` from the commit's hash, so that one commit always gets the same seeds, and the next one
+# others. CI draws nothing.
 # DGRAFT_COMMIT=HASH repeats what another commit has drawn.
 
 draw_commit() {
@@ -14,11 +15,6 @@ draw() {
     for item in "${@:3}"; do
         echo "$(sha256sum <<<"$commit $1 $item" | cut -c 1-16) $item"
     done | LC_ALL=C sort | sed -n "1,$2s/^[^ ]* //p"
-}
-
-# draw_cases PURPOSE COUNT ITEM...: as draw, but prints all items if DGRAFT_ALL_CASES is set, as by `tests/run --all`.
-draw_cases() {
-    if [ -n "${DGRAFT_ALL_CASES:-}" ]; then printf '%s\n' "${@:3}"; else draw "$@"; fi
 }
 
 # draw_seed PURPOSE: prints a number from 1 to 1,000,000.

@@ -1,12 +1,18 @@
 #!/bin/bash
-# format.sh [FILE...]: the C files are laid out as .clang-format says. Without names: all tracked ones.
+# format.sh [--changed | FILE...]: the C files are laid out as .clang-format says. Without names: all tracked ones, or
+# those that have changed (changed.sh).
 #
 # Each version of clang-format lays out some lines differently, so this takes the one that Debian 12 and 13 both have.
 # Without it, it ends with 77, which tests/run reports as skipped.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 source tests/checks/tracked.sh
-if [ $# -gt 0 ]; then
+source tests/checks/changed.sh
+if [ "${1:-}" = --changed ]; then
+    names=$(changed_files)
+    mapfile -t files < <(grep '\.[ch]$' <<<"$names")
+    [ ${#files[@]} -gt 0 ] || { echo 'no C file has changed' && exit; }
+elif [ $# -gt 0 ]; then
     files=("$@")
 else
     mapfile -t files < <(tracked '*.c' '*.h')

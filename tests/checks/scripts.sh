@@ -1,13 +1,20 @@
 #!/bin/bash
-# scripts.sh [FILE...]: shellcheck on shell scripts, flake8 on Python, and mypy on Python that is not a test. Without a
-# FILE: every script of the tree, except those of unchecked.txt.
+# scripts.sh [--changed | FILE...]: shellcheck on shell scripts, flake8 on Python, and mypy on Python that is not a test.
+# Without a FILE: every script of the tree, or those that have changed (changed.sh), except those of unchecked.txt.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 # shellcheck source=tests/checks/tracked.sh
 source tests/checks/tracked.sh
+# shellcheck source=tests/checks/changed.sh
+source tests/checks/changed.sh
 
 files=("$@")
-[ $# -gt 0 ] || mapfile -t files < <(tracked '*' | grep -v '^tests/fuzz/corpus/' | grep -vFxf tests/checks/unchecked.txt)
+if [ $# -eq 0 ] || [ "$1" = --changed ]; then
+    if [ $# -eq 0 ]; then names=$(tracked '*'); else names=$(changed_files); fi
+    # This script is always among them, so that the list is never empty.
+    mapfile -t files < <(printf '%s\n' tests/checks/scripts.sh "$names" | grep -vE '^(tests/fuzz/corpus/|$)' |
+        grep -vFxf tests/checks/unchecked.txt | sort -u)
+fi
 
 # written_in SUFFIX INTERPRETER: prints the files with this suffix, or whose first line names this interpreter.
 written_in() {

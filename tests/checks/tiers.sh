@@ -1,6 +1,6 @@
 #!/bin/bash
-# tiers.sh BUILD: no test is forgotten. CMake refuses one without a tier, and `tests/run --help` lists every kind that
-# BUILD has.
+# tiers.sh BUILD: no test is forgotten. CMake refuses one without a tier, and each tier belongs to CI or is a part of
+# `tests/run --full`. No entry of CI draws from the commit's hash.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 work=$(mktemp -d)
@@ -22,10 +22,12 @@ for line in 'dgraft_add_test(a COMMAND true)' 'dgraft_add_test(a TIER rarely COM
     fi
 done
 
+diff <(sed -n 's/^set(DGRAFT_TIERS \(.*\))/\1/p' tests/support/entries.cmake) \
+    <(sed -n 's/^PARTS=(\(.*\))/quick ci \1/p' tests/run) || { echo 'tests/run has other tiers (>) than CMake (<)' && exit 1; }
+
 # In a folder of its own, or ctest would overwrite the log of the run that has started this script.
 echo "subdirs(\"$(realpath "$1")\")" >"$work/listing/CTestTestfile.cmake"
-kinds=$(ctest --test-dir "$work/listing" -C scripts --print-labels | grep -oP 'kind:\K.*')
-tests/run --help >"$work/help"
-for kind in $kinds; do
-    grep -q "^  $kind " "$work/help" || { echo "tests/run --help does not list the kind $kind" && exit 1; }
-done
+ctest --test-dir "$work/listing" -C scripts -L '^(quick|ci)$' --show-only=json-v1 >"$work/entries"
+grep -q tiers.sh "$work/entries" || { echo "ctest does not list CI's entries" && exit 1; }
+mapfile -t drawing < <(grep -rlE '^source .*/draw\.sh' tests | grep -vx tests/run)
+! printf '%s"\n' "${drawing[@]}" tests/mutants/rotate | grep -Ff - "$work/entries" || { echo '^ CI must not draw' && exit 1; }

@@ -12,16 +12,6 @@
 /* Static, so that the leak checker still reaches it: Criterion frees only the set that it has made itself. */
 static struct criterion_test_set selected;
 
-/* Criterion starts libgit2 in each test's process, to print differences. On Debian, libgit2 then reads all of the
- * system's certificates, which is half the cost of a short test. No test uses TLS, so this replacement reads none. */
-int mbedtls_x509_crt_parse_file(void *chain, const char *path);
-int mbedtls_x509_crt_parse_file(void *chain, const char *path)
-{
-    (void)chain;
-    (void)path;
-    return 0;
-}
-
 /* Refuses a test that ctest would never run, or that would get the fixture of a suite of the same name elsewhere. */
 static bool check_test_file(const struct criterion_suite *suite, const struct criterion_test *test)
 {

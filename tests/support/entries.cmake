@@ -75,9 +75,10 @@ function(dgraft_add_to_group group)
     endif()
 endfunction()
 
-# dgraft_add_skipped_test(NAME TIER PACKAGE): stands in for a test that cannot be built without this Debian package.
+# dgraft_add_skipped_test(NAME TIER PACKAGE [OPTION...]): stands in for a test that cannot be built without this Debian
+# package.
 function(dgraft_add_skipped_test name tier package)
-    dgraft_add_test(${name} TIER ${tier} COMMAND sh -c "echo install ${package} and configure again && exit 77")
+    dgraft_add_test(${name} TIER ${tier} ${ARGN} COMMAND sh -c "echo install ${package} and configure again && exit 77")
 endfunction()
 
 # dgraft_long_tests(SECONDS TEST...): ctest starts these first. In a fresh build folder it knows no durations, and a long

@@ -17,13 +17,14 @@ endfunction()
 #   KIND kind        another kind than `unit`; the files of `sim` run as sim/FILE, in the tier `ci`
 #   FOLDER name      a subfolder instead of the current folder; it is also a label
 #   FILES file...    only these: they replace functions that the folder's other tests need
+#   SLOWER file...   these take seconds, so they are in the tier `ci`
 #   CASES file...    the sanitizers see fewer of their cases (EVERY), and the tier `search` runs all
 #   SEARCHES file... long searches, for the tier `search`
 #   SPLIT file word  the file's tests whose names begin with the word run apart, as the cases unit/FILE_WORD; the others
 #                    are in the tier `ci`
 #   SOURCES, LINKS, DEFINES: what the program needs besides
 function(dgraft_test_program name)
-    cmake_parse_arguments(TEST "" "FOLDER;KIND" "FILES;CASES;SEARCHES;SPLIT;SOURCES;LINKS;DEFINES" ${ARGN})
+    cmake_parse_arguments(TEST "" "FOLDER;KIND" "FILES;SLOWER;CASES;SEARCHES;SPLIT;SOURCES;LINKS;DEFINES" ${ARGN})
     set(program test_${name})
     get_filename_component(folder "./${TEST_FOLDER}" ABSOLUTE)
     if(TEST_FILES)
@@ -60,7 +61,10 @@ function(dgraft_test_program name)
         string(REGEX REPLACE ".*/test_(.+)\\.c$" "\\1" file "${path}")
         set_property(GLOBAL APPEND_STRING PROPERTY DGRAFT_TEST_PROGRAMS "${file} $<TARGET_FILE:${program}>\n")
         set(run COMMAND ${program} --file test_${file}.c --verbose --timeout ${DGRAFT_HANG_SECONDS})
-        if(TEST_KIND STREQUAL "sim")
+        if(TEST_KIND STREQUAL "sim" AND file IN_LIST TEST_SEARCHES)
+            dgraft_add_test(sim/${file} TIER search KIND sim LABELS criterion sim ${run} ${whole})
+            list(REMOVE_ITEM TEST_SEARCHES ${file})
+        elseif(TEST_KIND STREQUAL "sim")
             dgraft_add_test(sim/${file} TIER ci KIND sim LABELS criterion sim ${run} ${whole})
         elseif(file IN_LIST TEST_CASES)
             dgraft_add_test(unit/${file} TIER search KIND cases ${labels} cases ${run} ${whole})
@@ -72,13 +76,18 @@ function(dgraft_test_program name)
             dgraft_add_test(unit/${file} TIER ci ${labels} ${run} --filter "*/!(${word}*)" ${part})
             dgraft_add_test(unit/${file}_${word} TIER search KIND cases ${labels} cases ${run} --filter "*/${word}*" ${part})
         else()
-            dgraft_add_test(unit/${file} TIER quick KIND ${TEST_KIND} ${labels} ${run} ${whole})
+            set(tier quick)
+            if(file IN_LIST TEST_SLOWER)
+                set(tier ci)
+                list(REMOVE_ITEM TEST_SLOWER ${file})
+            endif()
+            dgraft_add_test(unit/${file} TIER ${tier} KIND ${TEST_KIND} ${labels} ${run} ${whole})
             # Criterion's macros take twice as long to compile with optimization, and these tests spend their time elsewhere.
             set_property(SOURCE "${path}" APPEND PROPERTY COMPILE_OPTIONS $<$<CONFIG:Debug>:-O0>)
         endif()
     endforeach()
-    if(TEST_CASES OR TEST_SEARCHES)
-        message(FATAL_ERROR "${program} has no file for ${TEST_CASES} ${TEST_SEARCHES}")
+    if(TEST_SLOWER OR TEST_CASES OR TEST_SEARCHES)
+        message(FATAL_ERROR "${program} has no file for ${TEST_SLOWER} ${TEST_CASES} ${TEST_SEARCHES}")
     endif()
 endfunction()
 

@@ -60,7 +60,8 @@ run_ctest() {
 
     report "$1" "entries: $entries, tests: $((passed + failed + skipped))" "$begun" "$verdict"
     [ "$failed" -eq 0 ] || print_failures "$output"
-    awk '/^[0-9]+\/[0-9]+ Testing: / { name = $NF } sub(/^drawn: /, "") { print "    " name " drew " $0 }' "$details"
+    awk '/^[0-9]+\/[0-9]+ Testing: / { name = $NF } sub(/^drawn: /, "") { print "    " name " drew " $0 }
+        /^missed: seed / { print "    " name " " $0 }' "$details"
     sed "s/^/    $label: /" "$skips"
     total_passed=$((total_passed + passed))
     total_failed=$((total_failed + failed))

@@ -12,7 +12,7 @@ dgraft_compile_options(dgraft_explore)
 target_compile_definitions(dgraft_explore PRIVATE _GNU_SOURCE)
 target_link_libraries(dgraft_explore PRIVATE explorer dgraft_cli)
 
-dgraft_test_program(explorer FOLDER tests CASES explore_search LINKS explorer)
+dgraft_test_program(explorer FOLDER tests SLOWER explore_canon CASES explore_search LINKS explorer)
 
 # Small bounds, to the end; tests/run explore does the large ones.
 dgraft_add_test(explore/small TIER search KIND searches LABELS searches

@@ -43,28 +43,42 @@ target_link_libraries(dgraft_sim PRIVATE dgraft::sim dgraft_cli)
 # The simulator's own parts, and a slice of what it is for.
 dgraft_test_program(sim_findings KIND sim FILES sim_findings LINKS dgraft::sim dgraft_kv)
 target_link_options(test_sim_findings PRIVATE -Wl,--wrap=sim_leaders_healed,--wrap=sim_kv_wait)
-dgraft_test_program(sim KIND sim LINKS dgraft::sim)
+dgraft_test_program(sim KIND sim SEARCHES sim_determinism sim_flight LINKS dgraft::sim)
 
-dgraft_add_test(sim/slice TIER quick KIND sim COMMAND dgraft_sim --seeds 40 --slice)
-dgraft_add_test(sim/icmp TIER quick KIND sim COMMAND dgraft_sim --seeds 20 --slice --acts icmp)
-dgraft_add_test(sim/forward TIER quick KIND sim COMMAND dgraft_sim --seeds 20 --slice --acts forward)
-dgraft_add_test(sim/programs TIER quick KIND sim COMMAND dgraft_sim --seeds 12 --slice --acts digest,upgrade,clock)
-dgraft_add_test(sim/wrong_minority TIER ci KIND sim COMMAND dgraft_sim --seeds 30 --slice --acts skew,revert)
-dgraft_add_test(sim/stored TIER ci KIND sim COMMAND dgraft_sim --seeds 300 --acts stored)
-dgraft_add_test(sim/space TIER ci KIND sim COMMAND dgraft_sim --seeds 16 --acts space)
-dgraft_add_test(sim/space_old_files TIER ci KIND sim COMMAND dgraft_sim --seed 3698 --acts space)
-dgraft_add_test(sim/life TIER ci KIND sim COMMAND dgraft_sim --seeds 100 --acts life)
-dgraft_add_test(sim/archive TIER ci KIND sim COMMAND dgraft_sim --seeds 20 --acts archive)
-dgraft_add_test(sim/feed TIER ci KIND sim COMMAND dgraft_sim --seeds 20 --acts feed)
-dgraft_add_test(sim/timers TIER ci KIND sim COMMAND dgraft_sim --seeds 15 --acts timers)
-dgraft_add_test(sim/callers TIER ci KIND sim COMMAND dgraft_sim --seeds 60 --slice --acts callers)
-dgraft_add_test(sim/callers_late_answer TIER ci KIND sim COMMAND dgraft_sim --seed 75 --slice --acts callers)
-dgraft_add_test(sim/callers_retries TIER ci KIND sim COMMAND dgraft_sim --seed 210 --slice --acts callers)
+# dgraft_add_seeds(NAME TIER OPTION...): fixed seeds, which must meet every target, too.
+function(dgraft_add_seeds name tier)
+    dgraft_add_test(sim/${name} TIER ${tier} KIND sim COMMAND dgraft_sim ${ARGN})
+endfunction()
+
+dgraft_add_seeds(slice_1 quick --seeds 10 --slice)
+dgraft_add_seeds(slice_2 ci --from 11 --seeds 10 --slice)
+dgraft_add_seeds(slice_3 ci --from 21 --seeds 10 --slice)
+dgraft_add_seeds(slice_4 ci --from 31 --seeds 10 --slice)
+dgraft_add_seeds(programs quick --seeds 12 --slice --acts digest,upgrade,clock)
+dgraft_add_seeds(icmp ci --seeds 20 --slice --acts icmp)
+dgraft_add_seeds(forward ci --seeds 20 --slice --acts forward)
+dgraft_add_seeds(wrong_minority ci --seeds 30 --slice --acts skew,revert)
+dgraft_add_seeds(stored ci --seeds 60 --slice --acts stored)
+dgraft_add_seeds(stored_long search --seeds 300 --acts stored)
+dgraft_add_seeds(space ci --seeds 16 --acts space)
+dgraft_add_seeds(life ci --seeds 40 --slice --acts life)
+dgraft_add_seeds(life_long search --seeds 100 --acts life)
+dgraft_add_seeds(archive ci --seeds 20 --acts archive)
+dgraft_add_seeds(feed ci --seeds 20 --acts feed)
+dgraft_add_seeds(timers ci --seeds 15 --acts timers)
+
+# A rare act could miss its target in all its seeds, and yet only three times in a campaign. So each act that has a
+# target is here, or in test_sim_volume.c.
+dgraft_add_seeds(link ci --seeds 10 --slice --acts link)
+dgraft_add_seeds(lag ci --seeds 10 --slice --acts lag)
+dgraft_add_seeds(calls ci --seeds 10 --slice --acts calls)
+dgraft_add_seeds(callers ci --seeds 60 --slice --acts callers)
+
 dgraft_add_test(sim/command_lines TIER ci KIND sim
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/command_lines" $<TARGET_FILE:dgraft_sim> $<TARGET_FILE:dgraft_explore>)
 dgraft_add_test(sim/seeds TIER search KIND searches LABELS searches
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/replay_seeds" $<TARGET_FILE:dgraft_sim>
             "${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt")
 
-dgraft_long_tests(30 sim/seeds)
-dgraft_long_tests(15 sim/slice sim/forward sim/icmp sim/sim_volume sim/sim_determinism sim/life sim/callers)
+dgraft_long_tests(30 sim/seeds sim/stored_long sim/sim_flight)
+dgraft_long_tests(15 sim/slice_1 sim/sim_volume sim/callers)

@@ -149,7 +149,9 @@ def main():
     parser.add_argument("program", choices=["raftd", "sqlite"])
     parser.add_argument("--kills", type=int, default=100)
     parser.add_argument("--points", type=int, default=20)
+    parser.add_argument("--seed", type=int, default=1)
     arguments = parser.parse_args()
+    random.seed(arguments.seed)
     with Site() as site:
         program = (Raftd if arguments.program == "raftd" else Sqlite)(site)
         indexes = []
