@@ -49,3 +49,5 @@ dgraft_add_test(callers/tickets_watch TIER quick LABELS cluster
 
 # For docs/performance.md: figures.py runs it.
 dgraft_test_helper(caller_speed EXCLUDE_FROM_ALL LINKS harness dgraft::node)
+
+dgraft_long_tests(10 callers/job_queue callers/tickets_watch)

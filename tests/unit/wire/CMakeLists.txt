@@ -13,7 +13,8 @@ target_link_options(held_clock INTERFACE -Wl,--wrap=clock_gettime)
 
 # fake_names.c replaces getaddrinfo and bind.
 dgraft_test_program(wire_names FILES ${with_names} SOURCES fake_names.c LINKS held_clock dgraft::wire)
-dgraft_test_program(wire SPLIT transports closing SOURCES bus_rig.c raw_frame.c lossy_net.c transport_kinds.c
+dgraft_test_program(wire SLOWER fragment_loss SPLIT transports closing
+                    SOURCES bus_rig.c raw_frame.c lossy_net.c transport_kinds.c
                     LINKS held_clock dgraft::wire PkgConfig::XXHASH
                     DEFINES WIRE_FORMAT_DOCUMENT="${PROJECT_SOURCE_DIR}/docs/wire-format.md"
                             RELAY_STREAM="${CMAKE_CURRENT_SOURCE_DIR}/0.7.0-relay.stream"
