@@ -13,6 +13,10 @@ static void answer_present(struct feed *feed, const struct feed_facts *facts, co
         dgraft_feed_reply(waiter->reply, DGRAFT_CLIENT_BUSY, "", 0); /* the disk cannot be read at the moment */
         return;
     }
+    if (dgraft_applier_has_unstored_batch(feed->applier)) {
+        dgraft_feed_reply(waiter->reply, DGRAFT_CLIENT_BUSY, "", 0); /* the sessions have the time of a later entry */
+        return;
+    }
 
     if (feed->log->cache.end == applied + 1) {
         present.quiet_until_ns = dgraft_log_time_now_ns(feed->log);
