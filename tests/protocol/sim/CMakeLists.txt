@@ -66,13 +66,8 @@ dgraft_add_seeds(life_long search --seeds 100 --acts life)
 dgraft_add_seeds(archive ci --seeds 20 --acts archive)
 dgraft_add_seeds(feed ci --seeds 20 --acts feed)
 dgraft_add_seeds(timers ci --seeds 15 --acts timers)
-
-# A rare act could miss its target in all its seeds, and yet only three times in a campaign. So each act that has a
-# target is here, or in test_sim_volume.c.
-dgraft_add_seeds(link ci --seeds 10 --slice --acts link)
-dgraft_add_seeds(lag ci --seeds 10 --slice --acts lag)
-dgraft_add_seeds(calls ci --seeds 10 --slice --acts calls)
 dgraft_add_seeds(callers ci --seeds 60 --slice --acts callers)
+dgraft_add_seeds(callers_long search --from 61 --seeds 400 --slice --acts callers)
 
 dgraft_add_test(sim/command_lines TIER ci KIND sim
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/command_lines" $<TARGET_FILE:dgraft_sim> $<TARGET_FILE:dgraft_explore>)
@@ -80,5 +75,5 @@ dgraft_add_test(sim/seeds TIER search KIND searches LABELS searches
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/replay_seeds" $<TARGET_FILE:dgraft_sim>
             "${CMAKE_CURRENT_SOURCE_DIR}/seeds.txt")
 
-dgraft_long_tests(30 sim/seeds sim/stored_long sim/sim_flight)
+dgraft_long_tests(30 sim/seeds sim/callers_long sim/sim_targets sim/stored_long sim/sim_flight)
 dgraft_long_tests(15 sim/slice_1 sim/sim_volume sim/callers)

@@ -563,10 +563,11 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
     result->nodes = run->plan.nodes;
     result->counts = run->counts;
     memcpy(result->finding, run->check.finding, sizeof result->finding);
-    if (result->finding[0] == '\0' && run->miss[0] != '\0') {
-        memcpy(result->finding, run->miss, sizeof result->finding);
-        result->is_miss = true;
-        result->steps = run->miss_steps;
+    result->targets = run->targets;
+    if (result->finding[0] == '\0' && run->targets.missed != 0) {
+        memcpy(result->finding, run->targets.miss, sizeof result->finding);
+        result->steps = run->targets.miss_steps;
+        result->targets.is_finding = true;
     }
 
     tear_down(run);

@@ -47,6 +47,7 @@
 #include "node/testing/sim/sim_queue.h"
 #include "tests/protocol/sim/acts/sim_acts.h"
 #include "tests/protocol/sim/checks/sim_check.h"
+#include "tests/protocol/sim/checks/sim_target.h"
 #include "wire/posix/time_units.h"
 
 /* Longest path of a flight record. */
@@ -393,8 +394,7 @@ struct sim_run {
     struct sim_crowd *crowd;          /* owned; NULL: the session table was not filled */
     dgraft_index flawed_at;           /* the entry at which a member was made to differ; 0: none */
     struct dgraft_read diverged_read; /* on the member with that flaw */
-    char miss[SIM_FINDING_BYTES];     /* the first target that was missed; empty: none */
-    uint64_t miss_steps;              /* `steps` at that moment */
+    struct sim_targets targets;
 };
 
 struct sim_result {
@@ -405,7 +405,7 @@ struct sim_result {
     uint32_t nodes;
     struct sim_counts counts;
     char finding[SIM_FINDING_BYTES]; /* empty: none */
-    bool is_miss;                    /* the finding is only a missed target, after `steps` */
+    struct sim_targets targets;
 };
 
 /* Runs one seed to its end, or until it breaks a rule of safety or progress. */

@@ -2,7 +2,6 @@
  * the place of two steps of a run, where they stage findings. */
 #include "sim_run.h"
 #include "tests/protocol/sim/campaign/sim_campaign.h"
-#include "tests/protocol/sim/checks/sim_target.h"
 #include "tests/protocol/sim/kv/sim_kv.h"
 
 #include <criterion/criterion.h>
@@ -29,9 +28,7 @@ bool __wrap_sim_leaders_healed(struct sim_run *run, uint64_t healed_ns)
             run->operations[i]->value = run->operation_count + 1;
         }
     }
-    if (misses && run->options.seed % 2 == 1) {
-        sim_target_miss(run, "T-STAGED");
-    }
+    sim_target_judge(run, SIM_TARGET_LAG, !misses || run->options.seed % 2 == 0, "staged");
     return stall == NULL || sim_check_fail(&run->check, "%s", stall);
 }
 
@@ -81,7 +78,7 @@ Test(findings, of_safety_stay)
 Test(findings, of_a_target_give_way_to_both_other_classes)
 {
     misses = true;
-    expect_finding(0, "T-STAGED");
+    expect_finding(0, "T-LAG: staged");
     stall = "L-QUIET: staged";
     expect_finding(0, stall);
     stall = NULL;
@@ -116,8 +113,8 @@ Test(campaigns, list_the_misses_that_they_may_tolerate_and_fail_at_one_more)
 {
     misses = true;
     cr_assert_eq(run_campaign(2), 0, "%s", printed);
-    cr_assert_not_null(strstr(printed, "missed: seed 1: T-STAGED"), "%s", printed);
-    cr_assert_not_null(strstr(printed, "missed: seed 3: T-STAGED"), "%s", printed);
+    cr_assert_not_null(strstr(printed, "missed: seed 1: T-LAG: staged"), "%s", printed);
+    cr_assert_not_null(strstr(printed, "missed: seed 3: T-LAG: staged"), "%s", printed);
     cr_assert_eq(run_campaign(1), 1, "%s", printed);
     cr_assert_eq(run_campaign(0), 1, "%s", printed);
 }

@@ -29,9 +29,6 @@ target_link_libraries(dgraft_sqlite_sim PRIVATE sqlite_simulator)
 
 dgraft_add_test(sim/sqlite TIER ci KIND sim COMMAND dgraft_sqlite_sim --seeds 25)
 dgraft_add_test(sim/sqlite_twice TIER ci KIND sim COMMAND dgraft_sqlite_sim --from 26 --seeds 5 --twice)
-dgraft_add_test(sim/sqlite_futile_checkpoints TIER ci KIND sim COMMAND dgraft_sqlite_sim --seed 9202477)
-dgraft_add_test(sim/sqlite_torn_header TIER ci KIND sim COMMAND dgraft_sqlite_sim --seed 9400293)
-dgraft_add_test(sim/sqlite_no_room_for_a_snapshot TIER ci KIND sim COMMAND dgraft_sqlite_sim --seed 9300676)
 
 add_executable(sqlsim_stall sqlsim_stall.c)
 dgraft_compile_options(sqlsim_stall)

@@ -1,6 +1,5 @@
 /* What the calls must do in a healthy cluster (sim_calls.h). */
 #include "sim_calls.h"
-#include "tests/protocol/sim/checks/sim_target.h"
 #include "wire/posix/min_max.h"
 
 #include <string.h>
@@ -135,14 +134,15 @@ static bool reads_keep_up(struct sim_run *run, struct sim_replica *replica)
     const uint64_t command_ns = longest_ns(commands, READS);
     const uint64_t read_ns = longest_ns(reads, READS);
     const bool is_same_term = run->check.ghosts[seed.node].seen.term == term;
-    if (good && is_same_term && read_ns > command_ns + command_ns / 4 + 2 * run->election_timeout_ns) {
-        if (read_ns >= timeout_ms * NS_PER_MS * 9 / 10) { /* clocks drift */
+    if (good && is_same_term) {
+        const bool keeps_up = read_ns <= command_ns + command_ns / 4 + 2 * run->election_timeout_ns;
+        if (!keeps_up && read_ns >= timeout_ms * NS_PER_MS * 9 / 10) { /* clocks drift */
             return sim_check_fail(&run->check, "L-CALL: the time of a read is up on node %u, behind a backlog",
                                   seed.node);
         }
-        sim_target_miss(run, "T-READ: a command takes %llu ms on node %u, and a read %llu ms",
-                        (unsigned long long)(command_ns / NS_PER_MS), seed.node,
-                        (unsigned long long)(read_ns / NS_PER_MS));
+        sim_target_judge(run, SIM_TARGET_READ, keeps_up, "a command takes %llu ms on node %u, and a read %llu ms",
+                         (unsigned long long)(command_ns / NS_PER_MS), seed.node,
+                         (unsigned long long)(read_ns / NS_PER_MS));
     }
 
     run->calls->replicas[seed.node]->apply_ns = 0;

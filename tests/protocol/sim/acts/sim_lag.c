@@ -5,7 +5,6 @@
  *   T-LAG  they are at least a quarter of what the followers can apply, and a majority needs little more than a second
  *          for what is committed */
 #include "sim_stage.h"
-#include "tests/protocol/sim/checks/sim_target.h"
 #include "wire/posix/min_max.h"
 
 #define COMMAND_MIN_NS (4 * NS_PER_MS)
@@ -69,14 +68,12 @@ static bool check_backlogs(const struct trial *trial, dgraft_index commit_before
     if (commit == commit_before) {
         return sim_check_fail(&run->check, "L-LAG: slow followers let no command through in two seconds");
     }
-    if (!dgraft_node_set_majority(near, trial->voters)) {
-        sim_target_miss(run, "T-LAG: of the voters %llx, only %llx are near the commit index %llu",
-                        (unsigned long long)trial->voters, (unsigned long long)near, (unsigned long long)commit);
-    }
-    if (commit - commit_before < MEASURE_NS / COMMAND_MAX_NS / 4) {
-        sim_target_miss(run, "T-LAG: slow followers let only %llu commands through in two seconds",
-                        (unsigned long long)(commit - commit_before));
-    }
+    sim_target_judge(run, SIM_TARGET_LAG, dgraft_node_set_majority(near, trial->voters),
+                     "of the voters %llx, only %llx are near the commit index %llu", (unsigned long long)trial->voters,
+                     (unsigned long long)near, (unsigned long long)commit);
+    sim_target_judge(run, SIM_TARGET_LAG, commit - commit_before >= MEASURE_NS / COMMAND_MAX_NS / 4,
+                     "slow followers let only %llu commands through in two seconds",
+                     (unsigned long long)(commit - commit_before));
     return true;
 }
 

@@ -1,6 +1,5 @@
 /* Offers a steady load, stages its fault, and judges what was done (sim_steady.h). */
 #include "sim_steady.h"
-#include "tests/protocol/sim/checks/sim_target.h"
 
 #include <assert.h>
 
@@ -64,19 +63,18 @@ static bool survives_peak(struct sim_steady *steady)
     }
 
     const uint32_t done = steady->seconds[steady->passed_s - 2].done + steady->seconds[steady->passed_s - 1].done;
-    if (steady->sheds_load && done == 0) {
+    if (!steady->sheds_load) {
+        return true;
+    }
+    if (done == 0) {
         return sim_check_fail(&steady->run->check, "L-OVERLOAD: no call is done in two seconds");
     }
-    if (steady->sheds_load && done < steady->capacity) {
-        sim_target_miss(steady->run, "T-OVERLOAD: %u calls are done in two seconds, and %u could be", done,
-                        2 * steady->capacity);
-    }
+    sim_target_judge(steady->run, SIM_TARGET_OVERLOAD, done >= steady->capacity,
+                     "%u calls are done in two seconds, and %u could be", done, 2 * steady->capacity);
 
     const bool is_overload = 2 * times * steady->capacity >= 3 * steady->capacity_max;
-    if (steady->sheds_load && is_overload && 2 * steady->unknown > steady->not_done) {
-        sim_target_miss(steady->run, "T-OVERLOAD: in two seconds, %u calls end as UNKNOWN and %u as NOT_DONE",
-                        steady->unknown, steady->not_done);
-    }
+    sim_target_judge(steady->run, SIM_TARGET_OVERLOAD, !is_overload || 2 * steady->unknown <= steady->not_done,
+                     "in two seconds, %u calls end as UNKNOWN and %u as NOT_DONE", steady->unknown, steady->not_done);
     return true;
 }
 

@@ -9,7 +9,6 @@
  *   T-SPARE    the follower takes only the rest of the link, so that no command waits for long
  *   T-REORDER  no append is refused, and the commands take at most 1.5 times as long as with the longest delay */
 #include "sim_stage.h"
-#include "tests/protocol/sim/checks/sim_target.h"
 #include "tests/protocol/sim/sim_run.h"
 #include "wire/posix/min_max.h"
 
@@ -142,10 +141,8 @@ static bool finish(struct transfer *transfer)
     sim_trace_line(&run->trace, 0, "%s ends after %llu ms: %llu bytes were sent for %llu", transfer->name,
                    (unsigned long long)((run->now_ns - transfer->began_ns) / NS_PER_MS), (unsigned long long)sent,
                    (unsigned long long)transfer->bytes);
-    if (sent * 10 > transfer->bytes * 11) {
-        sim_target_miss(run, "T-LINK: %s sends %llu bytes for %llu", transfer->name, (unsigned long long)sent,
-                        (unsigned long long)transfer->bytes);
-    }
+    sim_target_judge(run, SIM_TARGET_LINK, sent * 10 <= transfer->bytes * 11, "%s sends %llu bytes for %llu",
+                     transfer->name, (unsigned long long)sent, (unsigned long long)transfer->bytes);
 
     run->counts.of[SIM_COUNT_ACT_LINK]++;
     return true;
@@ -204,6 +201,7 @@ static bool finish_beside_load(struct transfer *transfer)
     const uint64_t every_ns = others * LOAD_WIRE_BYTES * NS_PER_S / (rate / 5 * 3);
     const dgraft_index goal = sim_stage_status(transfer->leader).core.last.index;
     uint64_t next_ns = run->now_ns;
+    const uint64_t allowed_ns = LOAD_LATENCY_NS + (transfer->has_slow_syncs ? SLOW_COMMIT_NS : 0);
     uint64_t longest_ns = 0;
 
     transfer->until_ns = run->now_ns + SETTLE_NS + SLOWNESS_MAX * transfer->bytes * NS_PER_S / (rate / 5 * 2);
@@ -223,9 +221,7 @@ static bool finish_beside_load(struct transfer *transfer)
         if (longest_ns > CALL_TIMEOUT_NS) {
             return sim_check_fail(&run->check, "L-SPARE: commands time out beside %s", transfer->name);
         }
-        if (longest_ns > LOAD_LATENCY_NS + (transfer->has_slow_syncs ? SLOW_COMMIT_NS : 0)) {
-            sim_target_miss(run, "T-SPARE: commands wait for %s", transfer->name);
-        }
+        sim_target_judge(run, SIM_TARGET_SPARE, longest_ns <= allowed_ns, "commands wait for %s", transfer->name);
         if (!go_on(transfer)) {
             return false;
         }
@@ -290,11 +286,12 @@ static void send_reordered(struct transfer *transfer, uint32_t command_bytes)
     const uint64_t refusals = run->counts.of[SIM_COUNT_APPEND_REFUSE];
     rates->delay_min_ns -= rates->delay_max_ns / sim_random_between(&run->acts_random, 5, 100);
     const uint64_t reordered_ns = ordered_ns != 0 ? time_commands(transfer, command_bytes) : 0;
-    if (reordered_ns != 0 && run->counts.of[SIM_COUNT_APPEND_REFUSE] != refusals) {
-        sim_target_miss(run, "T-REORDER: an append is refused, although none was lost");
-    } else if (2 * reordered_ns > 3 * ordered_ns) {
-        sim_target_miss(run, "T-REORDER: commands of %u bytes take %llu ms instead of %llu", command_bytes,
-                        (unsigned long long)(reordered_ns / NS_PER_MS), (unsigned long long)(ordered_ns / NS_PER_MS));
+    if (reordered_ns != 0) {
+        sim_target_judge(run, SIM_TARGET_REORDER, run->counts.of[SIM_COUNT_APPEND_REFUSE] == refusals,
+                         "an append is refused, although none was lost");
+        sim_target_judge(run, SIM_TARGET_REORDER, 2 * reordered_ns <= 3 * ordered_ns,
+                         "commands of %u bytes take %llu ms instead of %llu", command_bytes,
+                         (unsigned long long)(reordered_ns / NS_PER_MS), (unsigned long long)(ordered_ns / NS_PER_MS));
     }
     *rates = before;
 }

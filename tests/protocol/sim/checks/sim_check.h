@@ -173,7 +173,8 @@ bool sim_ghost_any_disk_holds(const struct sim_check *check, const struct sim_gh
 /* The same for the lost disk alone. */
 bool sim_ghost_lost_disk_holds(const struct sim_ghost *ghost, struct dgraft_position position);
 
-/* Notes a broken rule of safety or progress (sim_target.h); only the first one counts. Returns false, so that the caller can return that. */
+/* Notes a broken rule of safety or progress (sim_target.h); only the first one counts. Returns false, so
+ * that the caller can return that. */
 bool sim_check_fail(struct sim_check *check, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* Returns whether a rule was broken. */

@@ -2,7 +2,6 @@
  * program retries each UNKNOWN. The rules for calls hold throughout, and T-CALL-WINDOW and L-CALL-EXTRAS
  * (sim_callers.h). */
 #include "sim_callers_queue.h"
-#include "tests/protocol/sim/checks/sim_target.h"
 
 #include "node/client/client_state.h"
 #include "node/state/sessions.h"
@@ -108,17 +107,19 @@ static bool widen_window(struct sim_busy *busy)
     struct sim_life_world *world = busy->caller.client->world;
     const struct client_engine *client = busy->caller.client->client;
     const uint64_t until_ns = world->now_ns + GROWTH_TRIPS * world->callers->answer_delay_ns;
-    while (client->request_count < IN_FLIGHT_MIN) {
-        if (world->now_ns > until_ns) {
-            if (sim_callers_is_calm(world)) {
-                sim_target_miss(world->run, "T-CALL-WINDOW: only %u calls are in flight after %u round trips",
-                                client->request_count, GROWTH_TRIPS);
-            }
-            return true;
-        }
+    while (client->request_count < IN_FLIGHT_MIN && world->now_ns <= until_ns) {
         if (!keep_busy(busy, STEP_NS)) {
             return false;
         }
+    }
+
+    const bool is_wide = client->request_count >= IN_FLIGHT_MIN;
+    if (sim_callers_is_calm(world)) {
+        sim_target_judge(world->run, SIM_TARGET_CALL_WINDOW, is_wide,
+                         "only %u calls are in flight after %u round trips", client->request_count, GROWTH_TRIPS);
+    }
+    if (!is_wide) {
+        return true;
     }
 
     sim_callers_count(world, SIM_COUNT_CALLERS_BUSY);

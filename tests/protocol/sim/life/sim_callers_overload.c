@@ -4,7 +4,6 @@
  * query when `query` has answered the last one, or after its timeout. The real callers go on meanwhile. */
 #include "node/driver/private/driver_private.h"
 #include "sim_callers.h"
-#include "tests/protocol/sim/checks/sim_target.h"
 
 #include <string.h>
 
@@ -140,10 +139,9 @@ static bool serves_askers(struct sim_life_world *world, const struct sim_overloa
     if (overload->useful_runs == 0) {
         return sim_life_fail(overload->leader, "L-CALL-OVERLOAD", "answers no query in time");
     }
-    if (2 * overload->useful_runs < possible_runs) {
-        sim_target_miss(world->run, "T-CALL-OVERLOAD: replica %u answers %u queries in time, and could answer %u",
-                        overload->leader->id, overload->useful_runs, possible_runs);
-    }
+    sim_target_judge(world->run, SIM_TARGET_CALL_OVERLOAD, 2 * overload->useful_runs >= possible_runs,
+                     "replica %u answers %u queries in time, and could answer %u", overload->leader->id,
+                     overload->useful_runs, possible_runs);
 
     sim_callers_count(world, SIM_COUNT_CALLERS_OVERLOAD);
     return true;

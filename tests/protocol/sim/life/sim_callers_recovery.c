@@ -4,7 +4,6 @@
  * The cluster is calm, and the callers make only the calls that a scene asks for. A transfer from the time of the
  * faults may still replace the leader, and then the L rules are not judged. */
 #include "sim_callers.h"
-#include "tests/protocol/sim/checks/sim_target.h"
 
 #include "node/driver/private/driver_private.h"
 #include "node/replica/callers/callers.h"
@@ -144,10 +143,8 @@ static bool survives_loss(struct sim_callers_client *client)
     if (!was_done(client)) {
         return sim_check_fail(&world->run->check, "L-CALL-LOSS: a call fails after one lost datagram");
     }
-    if (duration_ns >= LOSS_NS + ROUND_TRIPS_NS) {
-        sim_target_miss(world->run, "T-CALL-LOSS: a call takes %llu ms after one lost datagram",
-                        (unsigned long long)(duration_ns / NS_PER_MS));
-    }
+    sim_target_judge(world->run, SIM_TARGET_CALL_LOSS, duration_ns < LOSS_NS + ROUND_TRIPS_NS,
+                     "a call takes %llu ms after one lost datagram", (unsigned long long)(duration_ns / NS_PER_MS));
 
     sim_callers_count(world, SIM_COUNT_CALLERS_LOSS);
     return true;

@@ -1,7 +1,6 @@
 /* The writers of the act "volume", and the checks that follow each step (sim_volume.h). */
 #include "node/driver/private/driver_private.h"
 #include "sim_volume.h"
-#include "tests/protocol/sim/checks/sim_target.h"
 #include "wire/posix/min_max.h"
 
 #define CHECK_EVERY_NS  (50 * NS_PER_MS)
@@ -72,9 +71,11 @@ static void count_commit(struct sim_volume_trial *trial, const struct sim_operat
     for (struct sim_writer *writer = trial->writers; writer < trial->writers + SIM_VOLUME_WRITERS; writer++) {
         if (writer->operation == operation) {
             *writer = (struct sim_writer){.operation = operation};
-        } else if (writer->waits && trial->checks_fairness && ++writer->passed_by > PASSED_BY_MAX) {
-            sim_target_miss(trial->run, "T-FAIR: writer %u waits while %u commands of others are done",
-                            (unsigned)(writer - trial->writers), writer->passed_by);
+        } else if (writer->waits && trial->checks_fairness) {
+            writer->passed_by++;
+            sim_target_judge(trial->run, SIM_TARGET_FAIR, writer->passed_by <= PASSED_BY_MAX,
+                             "writer %u waits while %u commands of others are done",
+                             (unsigned)(writer - trial->writers), writer->passed_by);
         }
     }
 }

@@ -70,7 +70,12 @@ bool sim_volume_compete(struct sim_volume_trial *trial)
 
     trial->large = 1000000;
     trial->checks_fairness = true;
-    return sim_volume_apply(trial, 2 * trial->volume_bytes);
+    if (!sim_volume_apply(trial, 2 * trial->volume_bytes)) {
+        return false;
+    }
+
+    /* A long wait is only a miss if it ends. */
+    return (trial->run->targets.missed & SIM_TARGET_BIT(SIM_TARGET_FAIR)) == 0 || serve_each_writer(trial);
 }
 
 /* A member with a wrong state keeps its last snapshot, but must not stop at its bound for that. */

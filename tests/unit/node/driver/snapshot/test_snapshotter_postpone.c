@@ -1,4 +1,5 @@
 /* Snapshots that wait while the log grows quickly, and the limits of that wait. */
+#include "node/driver/snapshot/snapshotter_parts.h"
 #include "storage/names/file_names.h"
 #include "tests/unit/node/driver/driver_rig.h"
 
@@ -177,4 +178,19 @@ Test(postponed_snapshots, wait_for_the_end_of_a_large_commit_but_not_for_ever)
     stage_parts(1000);
     cr_assert_not(grow_log(STATE_BYTES * 29 / 10));
     cr_assert(grow_log(STATE_BYTES * 32 / 10));
+}
+
+/* A save that failed beside them would make the member refuse commits. */
+Test(postponed_snapshots, of_a_state_on_a_short_disk_wait_until_the_old_files_are_gone)
+{
+    struct dgraft_driver *driver = cluster.nodes[1].driver;
+    stage_parts(0);
+    rig_run(&cluster, 50);
+
+    driver->compactor.drop_due = true;
+    cr_assert_not(dgraft_bound_delays_making(&driver->snapshotter));
+    disk_free_bytes = STATE_BYTES / 2;
+    cr_assert(dgraft_bound_delays_making(&driver->snapshotter));
+    driver->compactor.drop_due = false;
+    cr_assert_not(dgraft_bound_delays_making(&driver->snapshotter));
 }
