@@ -6,7 +6,7 @@
 CHANGE_COMMITS=60
 
 git_here() {
-    git -c safe.directory='*' "$@"
+    git -c safe.directory='*' -c core.quotePath=false "$@"
 }
 
 release_commit() {
@@ -16,8 +16,8 @@ release_commit() {
         { echo 'this needs the history: git fetch --unshallow' >&2 && return 1; }
 }
 
-# changed_files: those that differ from the commit DGRAFT_BASE, or from where the change begins, by more than their
-# includes or their names.
+# changed_files [OPTION...]: those that differ from the commit DGRAFT_BASE, or from where the change begins, by more than
+# their names. The options are those of `git diff`.
 changed_files() {
     local base=${DGRAFT_BASE:-}
     if [ -z "$base" ]; then
@@ -26,7 +26,7 @@ changed_files() {
     fi
 
     # A renamed file has two names, of which the second counts.
-    git_here diff --numstat -M -l0 --diff-filter=d -I '^#include' "$base" -- | awk -F '\t' '$1 + $2 > 0 { print $3 }' |
+    git_here diff --numstat -M -l0 --diff-filter=d "$@" "$base" -- | awk -F '\t' '$1 + $2 > 0 { print $3 }' |
         sed -E 's/\{[^}]* => ([^}]*)\}/\1/; s/.* => //; s,//,/,'
 }
 
