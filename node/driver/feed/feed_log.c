@@ -3,6 +3,24 @@
 
 #include <stdio.h>
 
+/* Sets *time_ns to an entry's log time. Returns GONE if the entry is before the log's first one. */
+static enum dgraft_status read_log_time(struct feed *feed, dgraft_index index, uint64_t *time_ns,
+                                        struct dgraft_why *why)
+{
+    const struct log_cache_slot *slot = dgraft_log_cache_at(&feed->log->cache, index);
+    struct dgraft_record record;
+    enum dgraft_status status = DGRAFT_OK;
+    if (slot == NULL || slot->record == NULL ||
+        dgraft_record_decode_header(slot->record, DGRAFT_RECORD_HEADER_BYTES, &record) != DGRAFT_ACCEPT) {
+        status = dgraft_log_read_header(feed->log, index, &record, why);
+    }
+
+    if (status == DGRAFT_OK) {
+        *time_ns = record.log_time_ns;
+    }
+    return status;
+}
+
 static void answer_present(struct feed *feed, const struct feed_facts *facts, const struct feed_waiter *waiter)
 {
     const dgraft_index applied = feed->applier->applied;
@@ -13,8 +31,12 @@ static void answer_present(struct feed *feed, const struct feed_facts *facts, co
         dgraft_feed_reply(waiter->reply, DGRAFT_CLIENT_BUSY, "", 0); /* the disk cannot be read at the moment */
         return;
     }
-    if (dgraft_applier_has_unstored_batch(feed->applier)) {
-        dgraft_feed_reply(waiter->reply, DGRAFT_CLIENT_BUSY, "", 0); /* the sessions have the time of a later entry */
+
+    /* After a batch was rolled back, the sessions have the time of a later entry, so the entry's own comes first. */
+    struct dgraft_why why;
+    if (read_log_time(feed, applied, &present.log_time_ns, &why) != DGRAFT_OK &&
+        dgraft_applier_has_unstored_batch(feed->applier)) {
+        dgraft_feed_reply(waiter->reply, DGRAFT_CLIENT_BUSY, "", 0);
         return;
     }
 
@@ -82,23 +104,18 @@ static void answer_from_storage(struct feed *feed, const struct feed_facts *fact
 static bool admit_cursor(struct feed *feed, const struct feed_waiter *waiter)
 {
     const struct feed_request *asked = &waiter->asked;
-    const struct log_cache_slot *slot = dgraft_log_cache_at(&feed->log->cache, asked->after);
-    struct dgraft_record record = {.log_time_ns = asked->time_ns};
-    struct dgraft_why why;
-    enum dgraft_status status = DGRAFT_OK;
     if (asked->time_ns == 0 || asked->after == 0) {
         return true;
     }
 
-    if (slot == NULL || slot->record == NULL ||
-        dgraft_record_decode_header(slot->record, DGRAFT_RECORD_HEADER_BYTES, &record) != DGRAFT_ACCEPT) {
-        status = dgraft_log_read_header(feed->log, asked->after, &record, &why);
-    }
+    uint64_t time_ns = 0;
+    struct dgraft_why why;
+    const enum dgraft_status status = read_log_time(feed, asked->after, &time_ns, &why);
     if (status != DGRAFT_OK && status != DGRAFT_STATUS_GONE) {
         refuse_records(feed, waiter->reply, status, &why);
         return false;
     }
-    if (status == DGRAFT_OK && record.log_time_ns != asked->time_ns) {
+    if (status == DGRAFT_OK && time_ns != asked->time_ns) {
         dgraft_feed_refuse(waiter->reply, CALLER_GAP, FEED_SET_BACK_TEXT);
         return false;
     }

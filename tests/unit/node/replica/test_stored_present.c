@@ -55,6 +55,7 @@ Test(stored_present, never_has_the_time_of_an_entry_that_was_rolled_back, .fini 
     ask_for_present();
     rig_run(&cluster, 100);
     cr_assert_eq(result, DGRAFT_CLIENT_OK);
+    const dgraft_index index_before = present_index;
     const uint64_t time_before_ns = present.log_time_ns;
 
     /* The read begins before the command is committed, and answered after its batch has failed. */
@@ -64,7 +65,6 @@ Test(stored_present, never_has_the_time_of_an_entry_that_was_rolled_back, .fini 
     ask_for_present();
     rig_run(&cluster, 10);
     cr_assert_gt(members[leader].roll_backs, 0);
-    cr_assert_eq(result, DGRAFT_CLIENT_BUSY, "%u: entry %llu has the time %llu, and had %llu", result,
-                 (unsigned long long)present_index, (unsigned long long)present.log_time_ns,
-                 (unsigned long long)time_before_ns);
+    cr_assert(result == DGRAFT_CLIENT_OK && present_index == index_before);
+    cr_assert_eq(present.log_time_ns, time_before_ns);
 }
