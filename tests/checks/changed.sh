@@ -2,7 +2,7 @@
 # Says which files the linters of CI look at. Both lists depend only on the history, and not on a commit's hash or date.
 # Sourced from the top of the tree.
 
-# A fresh clone does not show where a change begins, so it is taken to be so many commits, or all since the last release.
+# A fresh clone does not show where a change begins, so the linters go back this many commits, or to the last release.
 CHANGE_COMMITS=60
 
 git_here() {

@@ -3,7 +3,7 @@
 # copy of the tree, those that are not built. Sourced from the top of the tree.
 tracked() {
     if git -c safe.directory='*' rev-parse --git-dir >/dev/null 2>&1; then
-        git -c safe.directory='*' ls-files -- "$@" | while IFS= read -r file; do
+        git -c safe.directory='*' -c core.quotePath=false ls-files -- "$@" | while IFS= read -r file; do
             [ ! -f "$file" ] || printf '%s\n' "$file"
         done
     else

@@ -6,7 +6,7 @@
 
 #define SEEDS_MAX 300u
 
-/* Runs seeds of an act until so many have judged each of its targets. */
+/* Runs seeds of an act until `seeds` of them have judged each of its targets. */
 static void meet_targets(enum sim_act act, unsigned seeds, sim_target_set targets)
 {
     unsigned judged[SIM_TARGET_TOTAL] = {0};
