@@ -9,6 +9,7 @@ cd "$(dirname "$0")/../.."
 source tests/checks/tracked.sh
 source tests/checks/changed.sh
 if [ "${1:-}" = --changed ]; then
+    # shellcheck disable=SC2119 # it needs no options here
     names=$(changed_files)
     mapfile -t files < <(grep '\.[ch]$' <<<"$names")
     [ ${#files[@]} -gt 0 ] || { echo 'no C file has changed' && exit; }

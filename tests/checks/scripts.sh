@@ -10,6 +10,7 @@ source tests/checks/changed.sh
 
 files=("$@")
 if [ $# -eq 0 ] || [ "$1" = --changed ]; then
+    # shellcheck disable=SC2119 # it needs no options here
     if [ $# -eq 0 ]; then names=$(tracked '*'); else names=$(changed_files); fi
     # This script is always among them, so that the list is never empty.
     mapfile -t files < <(printf '%s\n' tests/checks/scripts.sh "$names" | grep -vE '^(tests/fuzz/corpus/|$)' |
