@@ -243,6 +243,6 @@ for program in "$raftctl" "$raftd"; do
         [ -s out ] && [ ! -s err ] || fail "$program $option: says nothing, or on standard error"
     done
 done
-"$network" --help >out 2>err && grep -q -- '--count N' out || fail "$network --help: does not say how it is called"
+"$network" --help >out 2>err && grep -q -- '--build DIR' out || fail "$network --help: does not say how it is called"
 echo "$tests cases, $failures failed"
 [ "$failures" -eq 0 ]
