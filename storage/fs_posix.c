@@ -3,6 +3,7 @@
 
 #include "lock_files.h"
 #include "storage/names/file_names.h"
+#include "wire/posix/allocation.h"
 #include "wire/posix/volume_size.h"
 
 #include <dirent.h>
@@ -231,7 +232,8 @@ static int posix_set_access(struct dgraft_fs *fs, int file, enum dgraft_fs_acces
 static int posix_allocate(struct dgraft_fs *fs, int file, uint64_t size)
 {
     (void)fs;
-    return or_errno(fallocate(file, 0, 0, (off_t)size));
+    const int error = dgraft_allocation_check(file);
+    return error != 0 ? -error : or_errno(fallocate(file, 0, 0, (off_t)size));
 }
 
 /* Asks only for the link count. fstat also reads the timestamps. From Linux 6.13 on, the next write to this file then

@@ -4,6 +4,7 @@
  * can fail, and a deleted file keeps its space while it is open. */
 #include "sqlsim.h"
 #include "storage/names/file_names.h"
+#include "wire/posix/allocation.h"
 #include "wire/posix/draft_file.h"
 #include "wire/posix/min_max.h"
 #include "wire/posix/write_all.h"
@@ -204,6 +205,12 @@ FAKE(int, ftruncate, int file, off_t size)
         member->limit_bytes = sqlsim_used_bytes(member);
     }
     return (int)set_errno(DISK(truncate, file - FIRST_DESCRIPTOR, (uint64_t)size));
+}
+
+FAKE(int, dgraft_allocation_check, int file)
+{
+    (void)file;
+    return 0;
 }
 
 /* As with ext4, a failed call keeps what it has got. */

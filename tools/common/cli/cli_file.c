@@ -1,6 +1,7 @@
 /* Replaces files (cli_file.h). */
 #include "cli_file.h"
 
+#include "wire/posix/allocation.h"
 #include "wire/posix/draft_file.h"
 #include "wire/posix/file_errors.h"
 #include "wire/posix/write_all.h"
@@ -71,7 +72,7 @@ bool cli_file_print(int file)
 /* Allocates first, so that a full disk leaves the old content. */
 static bool overwrite(int file, off_t old_size, const void *bytes, size_t size)
 {
-    const int error = size > 0 ? posix_fallocate(file, 0, (off_t)size) : 0;
+    const int error = size > 0 && dgraft_allocation_check(file) == 0 ? posix_fallocate(file, 0, (off_t)size) : 0;
     if (file_error_status(error) == DGRAFT_STATUS_FULL) {
         (void)!ftruncate(file, old_size);
         errno = error;

@@ -1,5 +1,6 @@
 #include "sql_block.h"
 
+#include "wire/posix/allocation.h"
 #include "wire/posix/file_errors.h"
 #include "wire/posix/min_max.h"
 #include "wire/posix/write_all.h"
@@ -66,7 +67,8 @@ int sql_allocate(int file, uint64_t offset, uint64_t size)
 {
     int error = EINTR;
     while (error == EINTR) {
-        error = posix_fallocate(file, (off_t)offset, (off_t)size);
+        error = dgraft_allocation_check(file);
+        error = error != 0 ? error : posix_fallocate(file, (off_t)offset, (off_t)size);
     }
     if (error != EPERM && error != ENOSYS && error != EINVAL && error != EOPNOTSUPP) {
         return error;

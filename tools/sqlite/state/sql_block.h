@@ -47,7 +47,7 @@ int sql_write_at(int file, uint64_t offset, const uint8_t *bytes, size_t size);
 
 int sql_write_zeros(int file, uint64_t begin, uint64_t end);
 
-/* As posix_fallocate. Where a sandbox or the file system refuses that call, extends the file with zeros. Returns 0 or an
+/* As posix_fallocate. Where that call is refused or unsafe (allocation.h), extends the file with zeros. Returns 0 or an
  * errno. */
 int sql_allocate(int file, uint64_t offset, uint64_t size);
 

@@ -2,6 +2,7 @@
 #include "sql_image.h"
 
 #include "sql_spool.h"
+#include "wire/posix/allocation.h"
 #include "wire/posix/min_max.h"
 
 #include <errno.h>
@@ -289,7 +290,11 @@ int sql_image_resize(struct sql_image *image, uint64_t size)
 
 static int clear_range(int file, uint64_t begin, uint64_t end)
 {
-    if (end - begin > SQL_ZEROS_BYTES &&
+    const int error = end - begin > SQL_ZEROS_BYTES ? dgraft_allocation_check(file) : EOPNOTSUPP;
+    if (error != 0 && error != EOPNOTSUPP) {
+        return error;
+    }
+    if (error == 0 &&
         fallocate(file, FALLOC_FL_ZERO_RANGE | FALLOC_FL_KEEP_SIZE, (off_t)begin, (off_t)(end - begin)) == 0) {
         return 0;
     }
