@@ -62,6 +62,24 @@ class GettingIn(Case):
         self.assertNotRegex(Path("vault").read_bytes(), b"SQLite|secret")
         self.assertEqual(member.sql("SELECT x FROM t"), [1])
 
+    def test_preloading_leaves_a_module_its_own_sqlite_of_the_usual_name(self):
+        """The first library only gives the module the name that it needs."""
+        member = self.alone()
+        Path("own").mkdir()
+        empty = ["cc", "-shared", "-x", "c", "/dev/null", "-x", "none"]
+        run(*empty, "-o", "own/libsqlite3.so.0", "-Wl,-soname,libsqlite3.so.0")
+        run(*empty, "-o", "module.so", "-Wl,--no-as-needed", "own/libsqlite3.so.0", "-Wl,-rpath,$ORIGIN/own")
+        shutil.copy(run("cc", "-print-file-name=libsqlcipher.so.0").strip(), "own/libsqlite3.so.0")
+
+        run(sys.executable, "-c", ENCRYPTING.replace("libsqlcipher.so.0", "./module.so").partition("import sqlite3")[0],
+            env=PRELOADED)
+        self.assertNotRegex(Path("vault").read_bytes(), b"SQLite|secret")
+        self.assertEqual(member.sql("SELECT x FROM t"), [])
+
+    def test_preloading_leaves_the_protection_of_sqlite_as_it_was(self):
+        source = "import sqlite3; print([line.split()[1:3] for line in open('/proc/self/maps') if 'libsqlite3' in line])"
+        self.assertEqual(run(sys.executable, "-c", source, env=PRELOADED), run(sys.executable, "-c", source))
+
     def test_a_program_that_links_an_old_sqlite_runs_and_makes_no_plain_file_by_mistake(self):
         linked = os.environ | {"LD_PRELOAD": f"{PRELOAD} libsqlcipher.so.0"}
         self.assertEqual(run(sys.executable, "-c", LINKING, "vault", env=linked), "0\n")
