@@ -74,6 +74,9 @@ static enum dgraft_status dispatch(struct step *step)
     case DGRAFT_EVENT_EARLY_COMMIT:
         dgraft_core_early_commit_allow(step);
         return DGRAFT_OK;
+    case DGRAFT_EVENT_PROMISES:
+        step->core->unpromised = step->event->u.promises.missing;
+        return DGRAFT_OK;
     case DGRAFT_EVENT_LEADER_PORT:
         dgraft_core_leader_port(step);
         return DGRAFT_OK;

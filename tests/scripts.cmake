@@ -86,7 +86,7 @@ dgraft_add_script(web/faults system 100 ${staged_faults} PROPERTIES PROCESSORS 3
 dgraft_add_script(wireshark/calls system 5 tests/system/wireshark/calls.sh)
 dgraft_add_script(wireshark/cluster system 20 ${if_permitted} --net -- tests/system/wireshark/run.sh ${build}
     NEEDS raftd raftctl)
-dgraft_add_script(transports/bus system 20 tools/quickstart --build ${build} --carrier bus --sealed NEEDS raftd raftctl)
+dgraft_add_script(transports/bus system 20 tools/quickstart --build ${build} --carrier bus NEEDS raftd raftctl)
 dgraft_add_script(transports/survey system 20 tools/quickstart --build ${build} --carrier survey NEEDS raftd raftctl)
 if(DGRAFT_BUS)
     dgraft_add_script(transports/newest_nng system 120 tests/system/network/newest_nng ${build}

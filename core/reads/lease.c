@@ -10,7 +10,10 @@
  * one, while the leader still reads.
  *
  * Two events break the promise. In a transfer, votes are granted at once, so there is no lease after a TIMEOUT_NOW. A
- * restarted node has forgotten its promise, so it refuses votes for one timeout after its start. */
+ * restarted node has forgotten its promise, so it refuses votes for one timeout after its start.
+ *
+ * A node with other settings makes no such promise. There is no lease while any voter lacks it, although a quorum would
+ * do: two such voters could elect each other as soon as one of that quorum restarts with their settings. */
 #include "../parts.h"
 
 #define MILLION UINT64_C(1000000)
@@ -26,6 +29,10 @@ dgraft_time_ns dgraft_core_lease_until(const struct dgraft_core *core)
     if (core->config.lease_drift_ppm == 0 || core->role != DGRAFT_ROLE_LEADER || core->lease_void) {
         return 0;
     }
+    if ((core->unpromised & (core->membership.voters | core->membership.outgoing)) != 0) {
+        return 0;
+    }
+
     const uint64_t round = dgraft_core_quorum(core, QUORUM_OF_ROUND);
     if (round == 0 || core->round - round >= DGRAFT_CORE_ROUNDS) {
         return 0; /* no quorum has answered yet, or the time of its round is overwritten */

@@ -391,6 +391,7 @@ static void add_comparison(struct dgraft_json *json, const struct dgraft_compari
     add_difference(json, "states", &comparison->states);
     add_difference(json, "results", &comparison->results);
     add_known(json, "load_differs", comparison->load_differs != 0 ? &comparison->load_differs : NULL);
+    dgraft_json_nodes(json, "disputed_by", comparison->disputed_by);
     dgraft_json_text(json, "why", comparison->why[0] != '\0' ? comparison->why : NULL);
     dgraft_json_end_object(json);
 }
@@ -406,6 +407,7 @@ static void add_health(struct dgraft_json *json, const struct dgraft_driver_stat
     dgraft_json_text(json, "fault", driver->poisoned ? fault : NULL);
     dgraft_json_boolean(json, "restart_helps", driver->restart_helps);
     dgraft_json_nodes(json, "unfit", driver->unfit);
+    dgraft_json_nodes(json, "unpromised", driver->unpromised);
     NUMBERS(json, {"disk_wait_ms", driver->disk_wait_ns / NS_PER_MS},
             {"commit_wait_ms", driver->commit_wait_ns / NS_PER_MS},
             {"snapshot_wait_ms", driver->snapshot_wait_ns / NS_PER_MS});

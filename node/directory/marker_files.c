@@ -194,18 +194,26 @@ enum dgraft_status dgraft_program_admit(struct dgraft_fs *fs, const char *direct
 {
     struct dgraft_program owner;
     enum dgraft_status status = dgraft_program_check_name(name, why);
-    if (status != DGRAFT_OK || name == NULL || name[0] == '\0') {
+    if (status != DGRAFT_OK) {
         return status;
     }
 
+    const char *own_name = name != NULL ? name : "";
     status = dgraft_program_read(fs, directory, &owner, why);
-    if (status != DGRAFT_OK || owner.name[0] == '\0' || strcmp(owner.name, name) == 0) {
+    if (status != DGRAFT_OK || owner.name[0] == '\0' || strcmp(owner.name, own_name) == 0) {
         return status;
     }
 
-    (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, "%.250s belongs to the program \"%s\", not to \"%s\"", directory,
-                         owner.name, name);
-    dgraft_why_remedy(why, "; nothing was changed; ", "check the name of the directory");
+    if (own_name[0] == '\0') {
+        (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
+                             "%.250s belongs to the program \"%s\", and this one has no name", directory, owner.name);
+        dgraft_why_remedy(why, "; nothing was changed; ",
+                          "check the name of the directory, or set the option `program`");
+    } else {
+        (void)dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, "%.250s belongs to the program \"%s\", not to \"%s\"",
+                             directory, owner.name, own_name);
+        dgraft_why_remedy(why, "; nothing was changed; ", "check the name of the directory");
+    }
     dgraft_why_place(why, directory, 0, 0);
     return DGRAFT_STATUS_FOREIGN;
 }

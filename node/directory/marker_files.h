@@ -74,7 +74,7 @@ const char *dgraft_marker_find_damaged(struct dgraft_fs *fs, const char *directo
 DGRAFT_MUST_USE enum dgraft_status dgraft_program_check_name(const char *name, struct dgraft_why *why);
 
 /* Decides whether the program with this name (NULL or empty: none) may open a directory. Returns OK; CONFIG: the name
- * is invalid; FOREIGN: the directory has another name; or, for a program with a name, as dgraft_program_read. */
+ * is invalid; FOREIGN: the directory has another name; or as dgraft_program_read. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_program_admit(struct dgraft_fs *fs, const char *directory, const char *name,
                                                         struct dgraft_why *why);
 

@@ -42,8 +42,9 @@ bool dgraft_frame_is_routine(const struct dgraft_frame *frame)
     case DGRAFT_FRAME_REPORT:         /* healthy members send these all the time */
     case DGRAFT_FRAME_CLIENT_REQUEST: /* whatever else its handler asks of the driver is noticed there */
         return true;
-    case DGRAFT_FRAME_CONSENT: /* these two kinds go with every REPORT */
-        return frame->consent.kind == DGRAFT_CONSENT_CLOCK || frame->consent.kind == DGRAFT_CONSENT_COMMIT;
+    case DGRAFT_FRAME_CONSENT: /* these kinds go with every REPORT */
+        return frame->consent.kind == DGRAFT_CONSENT_CLOCK || frame->consent.kind == DGRAFT_CONSENT_COMMIT ||
+               frame->consent.kind == DGRAFT_CONSENT_PROMISE;
     default:
         return is_routine_message(frame->header.type);
     }

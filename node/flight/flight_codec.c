@@ -211,6 +211,7 @@ static uint8_t *put_rest(uint8_t *at, const uint8_t *end, const struct dgraft_ev
     case DGRAFT_EVENT_RELUCTANCE:
     case DGRAFT_EVENT_PEER_STARTED:
     case DGRAFT_EVENT_EARLY_COMMIT:
+    case DGRAFT_EVENT_PROMISES:
         return at;
     }
     return NULL;
@@ -429,6 +430,7 @@ static void take_rest(struct source *source, struct flight_decoded *out)
     case DGRAFT_EVENT_RELUCTANCE:
     case DGRAFT_EVENT_PEER_STARTED:
     case DGRAFT_EVENT_EARLY_COMMIT:
+    case DGRAFT_EVENT_PROMISES:
         break;
     }
 }

@@ -374,7 +374,7 @@ static void write_faults(struct writer *out, const struct dgraft_driver_status *
     sample_with(out, "fault", "foreign_member", status->strangers != 0);
     sample_with(out, "fault", "disk_replaced", status->remembered_by != 0);
     sample_with(out, "fault", "state_differs",
-                status->comparison.states.members != 0 ||
+                status->comparison.states.members != 0 || status->comparison.disputed_by != 0 ||
                     (status->wrong_from != 0 && status->comparison.load_differs == 0));
     sample_with(out, "fault", "load_differs", status->comparison.load_differs != 0);
     sample_with(out, "fault", "too_old", status->too_old);

@@ -9,6 +9,7 @@
 #include "node_parts.h"
 #include "wire/advice/words.h"
 #include "wire/transport/tcp/tcp_address.h"
+#include "wire/transport/without_key.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -233,6 +234,10 @@ static enum dgraft_status begin_listening(struct dgraft_node *node, const struct
     }
     if (dgraft_after_scheme(listen, TCP_LISTEN_SCHEME)[0] == 0) {
         return fail_no_address(identity->node, members, storage, why);
+    }
+    if (is_loopback_only(node, options) &&
+        dgraft_check_port_without_key(listen, dgraft_why_clear(why), sizeof why->text) != DGRAFT_OK) {
+        return DGRAFT_STATUS_NO_KEY;
     }
 
     return open_free_transports(node, options, identity->node, listen, why);

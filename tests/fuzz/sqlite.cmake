@@ -12,6 +12,6 @@ dgraft_fuzzer(sql_wal INPUT_BYTES_MAX 2400 COVERS "WAL files of plain databases 
               LINKS dgraft::record)
 dgraft_fuzzer(sql_guest INPUT_BYTES_MAX 768 COVERS "the calls of a guest of replicated SQLite"
               SOURCES targets/fuzz_sql_guest.c RIG support/scratch_folder.c
-              LINKS sql_member -Wl,--wrap=send,--wrap=sql_queue_sleep,--wrap=dgraft_replica_has_diverged
+              LINKS sql_member -Wl,--wrap=send,--wrap=sql_queue_sleep,--wrap=dgraft_replica_distrusts_state
                     -Wl,--wrap=dgraft_replica_submit_with${DGRAFT_SUFFIX},--wrap=dgraft_replica_read_with${DGRAFT_SUFFIX}
                     -Wl,--wrap=dgraft_replica_get_status${DGRAFT_SUFFIX})

@@ -115,10 +115,11 @@ static void print_help(FILE *stream)
                 "Exit code: 0 done and healthy, 1 refused, damaged or unreachable, 2 misuse.\n\n"
                 "Examples:\n"
                 "    # Three nodes on this machine, for the commands' examples:\n"
+                "    raftctl key new three.key && export DGRAFT_KEY=three.key\n"
                 "    for n in 1 2 3; do\n"
                 "      raftctl format n$n --cluster demo --node $n \\\n"
                 "        --members 1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003\n"
-                "      raftd n$n --record n$n.flight &\n"
+                "      raftd n$n --key three.key --record n$n.flight &\n"
                 "    done\n"
                 "    raftctl --servers 127.0.0.1:7001 status --wait"
                 "\n",

@@ -70,8 +70,8 @@ static const struct argp_option options[] = {
      "by TCP",
      0},
     {"key", OPTION_KEY, "FILE", 0,
-     "Encrypt and authenticate all datagrams with this key, made by `raftctl key new`; the same on every node. An "
-     "address beyond loopback needs it, unless DGRAFT_WITHOUT_KEY=1 is set (no key)",
+     "Encrypt and authenticate all datagrams with this key, made by `raftctl key new`; the same on every node. It "
+     "is required, unless DGRAFT_WITHOUT_KEY is set to loopback or 1",
      0},
     {"http", OPTION_HTTP, "[HOST:]PORT", 0,
      "Serve this node's /metrics, /health, /live and a page here, read-only; HOST defaults to 127.0.0.1 (no HTTP)", 0},
@@ -93,7 +93,7 @@ static const struct argp_option options[] = {
      "With --carrier udp: send entries for several nodes once, to this group; the same on every node (none)", 0},
     {"leases", OPTION_LEASES, "PPM", 0,
      "The leader answers reads without asking the others. Safe only while the clocks of any two nodes differ in speed "
-     "by at most PPM millionths (1 to 500000); the same on every node (no leases)",
+     "by at most PPM millionths (1 to 500000). It takes effect once every voter has it (no leases)",
      0},
     {"write-stall", OPTION_STALL, "MS", 0,
      "If a write takes longer, the node is not healthy, and a leader hands over (10ms to 1d; 10s)", 0},
@@ -359,12 +359,11 @@ void raftd_arguments_parse_with(struct cli_config *config, int argc, char **argv
             "signal, 1 the node cannot run, 2 misuse, such as a missing key.\n\n"
             "Examples:\n"
             "  raftctl format n1 --cluster demo --node 1 --members 1=127.0.0.1:7001\n"
-            "  raftd n1 --election-timeout 1s --store-mib 512M\n"
+            "  raftctl key new n1.key\n"
+            "  raftd n1 --key n1.key --election-timeout 1s --store-mib 512M\n"
             "  # The same with a configuration file:\n"
-            "  printf 'directory = n1\\n"
-            "election-timeout = 1s\\n"
-            "store-mib = 512M\\n"
-            "' >n1.conf\n"
+            "  printf 'directory = n1\\nkey = n1.key\\n' >n1.conf\n"
+            "  printf 'election-timeout = 1s\\nstore-mib = 512M\\n' >>n1.conf\n"
             "  raftd --config n1.conf"};
     struct parsing parsing = {.arguments = out, .config = config};
     *out = (struct raftd_arguments){.spares = SPARES_DEFAULT,

@@ -1,6 +1,8 @@
 /* Key files: a line of text, the words for the kind of key and 64 hexadecimal digits; or two such
  * lines, while one key takes the other's place. Editors and secret stores add or take away what is invisible: line
  * ends, spaces, a byte-order mark, a second byte for each letter. All of that is ignored. */
+#include "key_file.h"
+
 #include <dgraft/sealing.h>
 
 #include "wire/posix/c_locale.h"
@@ -49,7 +51,7 @@ static const char *words_for(enum dgraft_key_kind kind)
     return kinds[1].words;
 }
 
-enum dgraft_status dgraft_key_write(const char *path, const struct dgraft_key *key, char *why, size_t why_bytes)
+bool dgraft_key_print(int file, const struct dgraft_key *key)
 {
     char line[LINE_BYTES + 1];
     memcpy(line, words_for(key->kind), WORDS_BYTES);
@@ -58,6 +60,13 @@ enum dgraft_status dgraft_key_write(const char *path, const struct dgraft_key *k
     }
 
     line[LINE_BYTES - 1] = '\n';
+    const bool written = dgraft_write_all(file, line, LINE_BYTES);
+    explicit_bzero(line, sizeof line);
+    return written;
+}
+
+enum dgraft_status dgraft_key_write(const char *path, const struct dgraft_key *key, char *why, size_t why_bytes)
+{
     int file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (file < 0 && errno == EEXIST) {
         (void)snprintf(why, why_bytes, "%s exists already, and a key is never overwritten: name another file", path);
@@ -67,10 +76,8 @@ enum dgraft_status dgraft_key_write(const char *path, const struct dgraft_key *k
         return refused_by_system("open", path, errno, why, why_bytes);
     }
 
-    const bool written =
-        dgraft_write_all(file, line, LINE_BYTES) && fsync(file) == 0 && dgraft_draft_sync_name(file, path);
+    const bool written = dgraft_key_print(file, key) && fsync(file) == 0 && dgraft_draft_sync_name(file, path);
     const int error = errno;
-    explicit_bzero(line, sizeof line);
     (void)close(file);
     if (!written) {
         (void)unlink(path);

@@ -6,10 +6,29 @@
 #include <stdlib.h>
 #include <string.h>
 
-bool dgraft_key_is_waived(void)
+static bool has_waiver(const char *waiver)
 {
     const char *value = secure_getenv("DGRAFT_WITHOUT_KEY");
-    return value != NULL && strcmp(value, "1") == 0;
+    return value != NULL && strcmp(value, waiver) == 0;
+}
+
+bool dgraft_key_is_waived(void)
+{
+    return has_waiver("1");
+}
+
+enum dgraft_status dgraft_check_port_without_key(const char *address, char *why, size_t why_bytes)
+{
+    if (has_waiver("loopback")) {
+        return DGRAFT_OK;
+    }
+
+    (void)snprintf(
+        why, why_bytes,
+        "there is no key, so anybody who reaches %.160s, including every user of this machine, could read and "
+        "change everything: " WITHOUT_KEY_REMEDY " (DGRAFT_WITHOUT_KEY=loopback allows only loopback)",
+        address);
+    return DGRAFT_STATUS_NO_KEY;
 }
 
 bool dgraft_address_is_loopback(const struct dgraft_address *address)

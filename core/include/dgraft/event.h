@@ -33,7 +33,8 @@ enum dgraft_event_kind {
     DGRAFT_EVENT_LEADER_PORT = 18,       /* the leader's port is reported closed, or that report is withdrawn */
     DGRAFT_EVENT_RELUCTANCE = 19,        /* sets whether this node should lead only if no other can */
     DGRAFT_EVENT_PEER_STARTED = 20,      /* a peer's process may have just started */
-    DGRAFT_EVENT_EARLY_COMMIT = 21       /* sets which followers may commit the entries that they forward */
+    DGRAFT_EVENT_EARLY_COMMIT = 21,      /* sets which followers may commit the entries that they forward */
+    DGRAFT_EVENT_PROMISES = 22           /* sets which nodes would not honour a read lease */
 };
 
 /* START describes the disk. Everything that it reports must be durable, and all pointers are borrowed for the call.
@@ -193,6 +194,13 @@ struct dgraft_event_early_commit {
     dgraft_node_set followers;
 };
 
+/* PROMISES: a leader has no read lease while a voter is in `missing`. The set is empty after START, and a host needs the
+ * event only if its nodes may differ in lease_drift_ppm or election_timeout_ns. Add a node before you step an answer
+ * that it has sent without leases, or with a shorter timeout. Keep it in the set for an election timeout after that. */
+struct dgraft_event_promises {
+    dgraft_node_set missing; /* nodes that have not promised to refuse votes for this node's election timeout */
+};
+
 /* LEADER_PORT, which is optional, lets followers replace a crashed leader before the election timeout. Report `closed`
  * only on evidence that the leader's process has ended, never because it is silent. Look for such evidence when a
  * heartbeat is overdue, and when a PRE_VOTE_REQUEST arrives. The follower forgets its leader, and begins a pre-vote or
@@ -273,6 +281,7 @@ struct dgraft_event {
         struct dgraft_event_reluctance reluctance;
         struct dgraft_event_peer_started peer_started;
         struct dgraft_event_early_commit early_commit;
+        struct dgraft_event_promises promises;
     } u;
 };
 

@@ -57,6 +57,7 @@ struct apply_checkpoints {
     struct saved_digest loaded; /* of the snapshot that was just loaded, until it is checked */
     dgraft_index load_differs;
     dgraft_index diverged_from; /* `wrong_from` in the status */
+    dgraft_index disputed_from; /* the first entry of a dispute; 0: there is none, or the state has diverged */
     struct dgraft_difference logged[ASPECT_TOTAL];
     struct comparison comparison;
 };
@@ -334,6 +335,10 @@ void dgraft_applier_restart_checkpoints(struct applier *applier);
 void dgraft_applier_check_loaded(struct applier *applier);
 /* Marks the state as diverged from `first` on, until a majority confirms it at `last` or later. */
 void dgraft_applier_mark_diverged(struct applier *applier, dgraft_index first, dgraft_index last);
+/* Returns the first entry from which the state has diverged or is disputed; 0: it is neither. */
+dgraft_index dgraft_applier_distrusts_from(const struct applier *applier);
+/* Returns whether the state has diverged, and no digest can confirm it, because other results have shown the fault. */
+bool dgraft_applier_needs_rebuild(const struct applier *applier);
 /* Returns the digest for a snapshot of the current state, if there is one. */
 struct saved_digest dgraft_applier_digest_to_save(struct applier *applier);
 /* Returns whether there is such a digest, without computing it. */
@@ -341,7 +346,10 @@ bool dgraft_applier_saves_digest(const struct applier *applier);
 /* A chore: reports and judges checkpoints if that is due. */
 void dgraft_applier_compare(struct applier *applier);
 dgraft_time_ns dgraft_applier_compare_at(const struct applier *applier);
+/* Takes a member's REPORT. */
 void dgraft_applier_take_report(struct applier *applier, const struct dgraft_frame *frame);
+/* Reports the checkpoint that ends with this entry once more, if it is still kept. */
+void dgraft_applier_report_again(struct applier *applier, dgraft_index last);
 /* Fills in a struct that is all zero. */
 void dgraft_applier_report_comparison(const struct applier *applier, struct dgraft_comparison *out);
 

@@ -5,11 +5,9 @@
  * reports the same one. A member that knows that its state has diverged is `discredited`. */
 #include "comparison.h"
 
-#include "node/driver/base/base.h"
 #include "wire/posix/min_max.h"
 #include "wire/posix/time_units.h"
 
-#include <stdio.h>
 #include <string.h>
 
 /* How long a difference is held back, so that the reports of further members can show the minority. Each member
@@ -68,8 +66,8 @@ void dgraft_comparison_drop_own(struct comparison *comparison)
     }
     comparison->own = (struct compared_member){.id = 0};
     comparison->differences[ASPECT_STATES] = (struct dgraft_difference){.members = 0};
-    comparison->confirmed = comparison->outvoted = 0;
-    comparison->results_outvoted = false;
+    comparison->disputes[ASPECT_RESULTS].with = comparison->disputes[ASPECT_STATES].with = 0;
+    comparison->confirmed = comparison->outvoted = comparison->results_outvoted = 0;
 }
 
 static void end_difference(struct dgraft_difference *difference, dgraft_node_id id)
@@ -247,15 +245,70 @@ static void update_minority(struct comparison *comparison, const struct checkpoi
     }
 }
 
-/* Notes whether a majority has this node's digest, or another one. */
-static void note_majority(struct comparison *comparison, const struct checkpoint_query *query)
+/* A majority has this node's value, and the members in `outvoted` have another. An equal digest covers all earlier
+ * entries, but equal results cover only their own period. */
+static void note_confirmed(struct comparison *comparison, const struct checkpoint_query *query,
+                           dgraft_node_set outvoted)
 {
     const dgraft_index last = query->own->last;
-    const struct answers own = answers_with(comparison, query, query->own_value);
-    if (is_majority(comparison, query, own)) {
+    struct dispute *dispute = &comparison->disputes[query->aspect];
+    if (query->aspect == ASPECT_STATES) {
         comparison->confirmed = dgraft_max(last, comparison->confirmed);
-    } else if (find_minority(comparison, query) != 0) {
-        comparison->outvoted = dgraft_max(last, comparison->outvoted);
+    }
+
+    if (last == dispute->own.last || (query->aspect == ASPECT_STATES && last > dispute->own.last)) {
+        dispute->with = 0;
+    } else if (last > dispute->own.last) {
+        dispute->with &= ~outvoted;
+    }
+}
+
+/* Returns whether the members other than those in `own.same` differ among themselves, too. */
+static bool has_third_value(const struct comparison *comparison, const struct checkpoint_query *query,
+                            struct answers own)
+{
+    for (uint32_t i = 0; i < DGRAFT_MEMBERS_MAX; i++) {
+        uint64_t value = 0;
+        if (value_at(&comparison->others[i], query->own, query->aspect, &value) && value != query->own_value) {
+            return (own.same | answers_with(comparison, query, value).same) != own.all;
+        }
+    }
+    return false;
+}
+
+/* No value has a majority. Members that an earlier verdict has named, or that are equal again, start no dispute. */
+static void note_undecided(struct comparison *comparison, const struct checkpoint_query *query, struct answers own)
+{
+    const struct dgraft_difference *difference = &comparison->differences[query->aspect];
+    struct dispute *dispute = &comparison->disputes[query->aspect];
+    const dgraft_node_set different = own.all & ~own.same & difference->members & ~difference->minority;
+    if (different == 0 || (query->aspect == ASPECT_STATES && query->own->last < comparison->confirmed)) {
+        return;
+    }
+
+    if (dispute->with == 0) {
+        *dispute = (struct dispute){.first = difference->first, .own = *query->own};
+    }
+    dispute->with |= different;
+    if (query->aspect == ASPECT_RESULTS && has_third_value(comparison, query, own)) {
+        comparison->results_are_erratic = true;
+    }
+}
+
+/* Notes whether a majority has this node's value, or another one, or whether none agrees. */
+static void note_verdict(struct comparison *comparison, const struct checkpoint_query *query)
+{
+    const struct answers own = answers_with(comparison, query, query->own_value);
+    dgraft_index *outvoted = query->aspect == ASPECT_STATES ? &comparison->outvoted : &comparison->results_outvoted;
+
+    update_minority(comparison, query);
+    if (is_majority(comparison, query, own)) {
+        note_confirmed(comparison, query, own.all & ~own.same);
+    } else if (dgraft_node_set_has(find_minority(comparison, query), query->self)) {
+        *outvoted = dgraft_max(query->own->last, *outvoted);
+        comparison->disputes[query->aspect].with = 0;
+    } else {
+        note_undecided(comparison, query, own);
     }
 }
 
@@ -277,14 +330,9 @@ static void judge_member(struct comparison *comparison, const struct checkpoint_
         /* An equal digest ends a difference. Equal results do not: they say nothing about earlier periods. */
         member->equal_state_at = last;
         end_difference(&comparison->differences[ASPECT_STATES], member->id);
+        comparison->disputes[ASPECT_STATES].with &= ~dgraft_node_set_of(member->id);
     }
-
-    update_minority(comparison, query);
-    if (query->aspect == ASPECT_STATES) {
-        note_majority(comparison, query);
-    } else if (value != query->own_value && dgraft_node_set_has(find_minority(comparison, query), query->self)) {
-        comparison->results_outvoted = true; /* without a digest, this is the only sign that the state has diverged */
-    }
+    note_verdict(comparison, query);
 }
 
 /* Returns whether a new difference should wait for the members that have no value yet. */
@@ -323,6 +371,33 @@ static void judge_aspect(struct comparison *comparison, struct checkpoint_query 
     *since_ns = 0;
 }
 
+/* Ends the disputes that need no verdict any more, and looks for one about results. */
+static void review_disputes(struct comparison *comparison, dgraft_node_id self, dgraft_node_set members)
+{
+    struct dispute *states = &comparison->disputes[ASPECT_STATES];
+    struct dispute *results = &comparison->disputes[ASPECT_RESULTS];
+
+    /* Later results say nothing about the disputed ones, and a member that was down reports those late. */
+    if (results->with != 0) {
+        const struct dgraft_checkpoint own = results->own;
+        note_verdict(
+            comparison,
+            &(struct checkpoint_query){
+                .aspect = ASPECT_RESULTS, .own = &own, .own_value = own.results, .self = self, .members = members});
+    }
+
+    const dgraft_node_set trusted_voters = members & ~comparison->learners & ~comparison->discredited;
+    states->with &= trusted_voters;
+    results->with &= trusted_voters;
+
+    /* Digests decide if they show the difference, too. They also do if the results depend on more than the state, as
+     * unset bytes do: no majority would ever agree on those. */
+    results->with &= ~comparison->differences[ASPECT_STATES].members;
+    if (comparison->results_are_erratic && comparison->confirmed != 0) {
+        results->with = 0;
+    }
+}
+
 void dgraft_comparison_judge(struct comparison *comparison, dgraft_node_id self, dgraft_node_set members,
                              dgraft_time_ns now_ns)
 {
@@ -330,28 +405,15 @@ void dgraft_comparison_judge(struct comparison *comparison, dgraft_node_id self,
                  now_ns);
     judge_aspect(comparison, (struct checkpoint_query){.aspect = ASPECT_STATES, .self = self, .members = members},
                  now_ns);
+    review_disputes(comparison, self, members);
 }
 
-void dgraft_comparison_describe(const struct comparison *comparison, enum comparison_aspect aspect, dgraft_node_id self,
-                                char text[DGRAFT_WHY_BYTES])
+enum comparison_aspect dgraft_comparison_disputed(const struct comparison *comparison)
 {
-    const struct dgraft_difference *difference = &comparison->differences[aspect];
-    char nodes[NODES_TEXT_BYTES];
-    char minority[NODES_TEXT_BYTES + 32] = "no majority is known to agree";
-    if (difference->minority != 0) {
-        (void)snprintf(minority, sizeof minority, "%s %s in the minority",
-                       dgraft_nodes_text(difference->minority, nodes),
-                       dgraft_node_set_count(difference->minority) > 1 ? "are" : "is");
+    const struct dispute *states = &comparison->disputes[ASPECT_STATES];
+    const struct dispute *results = &comparison->disputes[ASPECT_RESULTS];
+    if (states->with != 0 && (results->with == 0 || states->first <= results->first)) {
+        return ASPECT_STATES;
     }
-
-    (void)snprintf(text, DGRAFT_WHY_BYTES, "the %s of node %u %s of %s, first in entries %llu to %llu; %s. %s",
-                   aspect == ASPECT_RESULTS ? "results" : "state", self,
-                   aspect == ASPECT_RESULTS ? "differ from those" : "differs from that",
-                   dgraft_nodes_text(difference->members, nodes), (unsigned long long)difference->first,
-                   (unsigned long long)difference->last, minority,
-                   aspect == ASPECT_RESULTS
-                       ? "The program has a bug, or `apply` returns unset bytes, such as the padding of a struct: "
-                         "see \"When members differ\" in docs/divergence.md"
-                       : "The program has a bug in applying, saving or loading: see \"When members differ\" in "
-                         "docs/divergence.md");
+    return results->with != 0 ? ASPECT_RESULTS : ASPECT_TOTAL;
 }

@@ -23,17 +23,27 @@ struct compared_member {
     dgraft_index equal_state_at;                            /* the newest with this node's digest */
 };
 
+/* A difference from trusted voters, about which no majority has said who is right. Unlike the difference, it outlasts
+ * their restarts: this node's state may be the wrong one. */
+struct dispute {
+    dgraft_node_set with;         /* 0: there is none */
+    dgraft_index first;           /* this node's state may be wrong from this entry on */
+    struct dgraft_checkpoint own; /* at which it began */
+};
+
 struct comparison {
     struct compared_member own;
     struct compared_member others[DGRAFT_MEMBERS_MAX];
     dgraft_time_ns waits_since_ns[ASPECT_TOTAL]; /* for more members, before a difference is reported; 0: it does not */
     struct dgraft_difference differences[ASPECT_TOTAL];
+    struct dispute disputes[ASPECT_TOTAL];
     dgraft_index compared;
     dgraft_node_set discredited; /* members that know that they have diverged */
     dgraft_node_set learners;
-    dgraft_index confirmed; /* the newest checkpoint at which a majority had this node's digest; 0: none */
-    dgraft_index outvoted;  /* the same for another digest */
-    bool results_outvoted;  /* a majority has had other results than this node's present state */
+    dgraft_index confirmed;        /* the newest checkpoint at which a majority had this node's digest; 0: none */
+    dgraft_index outvoted;         /* the same for another digest */
+    dgraft_index results_outvoted; /* the same for results, since the state was last replaced */
+    bool results_are_erratic;      /* three members have had three different results, which no single fault explains */
 };
 
 /* Adds a checkpoint, or replaces the one with the same last entry. */
@@ -45,12 +55,18 @@ void dgraft_comparison_add_report(struct comparison *comparison, dgraft_node_id 
 void dgraft_comparison_drop_own(struct comparison *comparison);
 /* Forgets all nodes but these. */
 void dgraft_comparison_keep_members(struct comparison *comparison, dgraft_node_set members);
-/* Compares what has not been compared yet, and updates `differences`. `members` includes this node. */
+/* Compares what has not been compared yet, and updates the differences and disputes. `members` includes this node. */
 void dgraft_comparison_judge(struct comparison *comparison, dgraft_node_id self, dgraft_node_set members,
                              dgraft_time_ns now_ns);
+
+/* Returns the aspect of the dispute that began first; ASPECT_TOTAL: there is none. */
+enum comparison_aspect dgraft_comparison_disputed(const struct comparison *comparison);
 
 /* Writes a sentence about a difference. */
 void dgraft_comparison_describe(const struct comparison *comparison, enum comparison_aspect aspect, dgraft_node_id self,
                                 char text[DGRAFT_WHY_BYTES]);
+/* The same about a dispute. `absent` are the voters that do not report. */
+void dgraft_comparison_describe_dispute(const struct comparison *comparison, dgraft_node_id self,
+                                        dgraft_node_set absent, char text[DGRAFT_WHY_BYTES]);
 
 #endif

@@ -71,6 +71,7 @@ void dgraft_base_open(struct base *base, const struct dgraft_driver_options *opt
     base->options.leaders = NULL;
     dgraft_marker_path(options->fs, options->directory, base->path);
     defaults(base, now_ns);
+    base->opened_at_ns = now_ns;
 }
 
 void dgraft_base_set_core(struct base *base, const struct dgraft_core *core)

@@ -58,7 +58,7 @@ struct health_damage {
 struct health {
     _Atomic dgraft_time_ns turn_began_ns; /* of the newest turn, for threads that find it still under way */
     atomic_bool turn_waits_for_disk;      /* a turn is waiting for the disk, and not for the program */
-    atomic_bool diverged;                 /* the applier has a `diverged_from` */
+    atomic_bool distrusts_state;          /* it has diverged, or is disputed: no answer may come from it */
     bool halted;                          /* this node acknowledges nothing more */
     bool reported_full;                   /* what the core was last told about the disk's space */
     bool reluctant;                       /* what it was last told about leading */
@@ -75,6 +75,7 @@ struct base {
     const struct dgraft_core *core;
     struct dgraft_identity identity;
     uint32_t generation;
+    dgraft_time_ns opened_at_ns;
     dgraft_time_ns now_ns;
     uint64_t wall_ns;
     dgraft_time_ns gap_ns;          /* the newest gap of half an election timeout or more between two turns, */

@@ -88,7 +88,7 @@ static void call_answered(struct base *base, const struct deferred_call *deferre
 /* A replica withholds its own answers, because its operations go on with a diverged state. */
 static bool withholds_answers(const struct base *base)
 {
-    return atomic_load_explicit(&base->health.diverged, memory_order_relaxed) &&
+    return atomic_load_explicit(&base->health.distrusts_state, memory_order_relaxed) &&
            base->calls.upper_layer.collect == NULL;
 }
 

@@ -41,16 +41,16 @@ void dgraft_feed_close(struct feed *feed)
     free(feed->page.bytes);
 }
 
-static bool has_diverged(const struct feed *feed)
+static bool distrusts_state(const struct feed *feed)
 {
-    return atomic_load_explicit(&feed->base->health.diverged, memory_order_relaxed);
+    return atomic_load_explicit(&feed->base->health.distrusts_state, memory_order_relaxed);
 }
 
 /* Events come from the state, and the log does not. */
 static bool may_serve(const struct feed *feed, const struct feed_facts *facts, enum feed_source source)
 {
     return facts->leadership.own_term != 0 && !facts->leadership.is_behind &&
-           (source == FEED_OF_LOG || !has_diverged(feed));
+           (source == FEED_OF_LOG || !distrusts_state(feed));
 }
 
 /* A leader that is not ready names nobody: the client finds it again. */
@@ -67,10 +67,10 @@ static void send_away(struct feed_reply reply, const struct feed_facts *facts)
 static void dismiss(const struct feed *feed, const struct feed_facts *facts, const struct feed_waiter *waiter)
 {
     const dgraft_index after = waiter->asked.after;
-    if (waiter->source == FEED_OF_EVENTS && has_diverged(feed) && after >= feed->applier->checkpoints.diverged_from &&
-        after <= feed->led_through) {
-        dgraft_feed_refuse(waiter->reply, CALLER_GAP, "the member that gave this cursor has diverged");
-    } else if (waiter->clear > after && !has_diverged(feed)) {
+    if (waiter->source == FEED_OF_EVENTS && distrusts_state(feed) &&
+        after >= dgraft_applier_distrusts_from(feed->applier) && after <= feed->led_through) {
+        dgraft_feed_refuse(waiter->reply, CALLER_GAP, "the member that gave this cursor may have diverged");
+    } else if (waiter->clear > after && !distrusts_state(feed)) {
         uint8_t head[FEED_ANSWER_BYTES];
         dgraft_feed_encode_head(feed, facts, waiter->clear, head);
         dgraft_feed_reply(waiter->reply, DGRAFT_CLIENT_OK, head, sizeof head);
@@ -377,7 +377,7 @@ static bool has_news(const struct feed *feed)
         return true;
     }
     return feed->prefix_count > 0 && (feed->applier->applied != feed->matched ||
-                                      (!feed->turns_away && (!feed->base->leads || has_diverged(feed))));
+                                      (!feed->turns_away && (!feed->base->leads || distrusts_state(feed))));
 }
 
 dgraft_time_ns dgraft_feed_wake_at(const struct feed *feed)

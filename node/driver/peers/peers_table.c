@@ -19,6 +19,7 @@ void dgraft_peers_open(struct peers *peers, struct log *log, const struct dgraft
 void dgraft_peers_reset(struct peers *peers)
 {
     dgraft_peers_follow_leader(peers, 0);
+    peers->promises.told_missing = 0;
     for (dgraft_node_id id = 1; id <= DGRAFT_NODE_ID_MAX; id++) {
         peers->of[id].lag_bytes = 0;
     }

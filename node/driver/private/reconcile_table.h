@@ -3,11 +3,13 @@
  *
  *    1  the bookmark is foreign, ahead of the log, or has no directory    refuse
  *    2  no directory; the only member, with `save`; not known to be empty found the cluster with this state
- *    3  no directory                                                      begin; refuse if it has data
+ *    3  no directory                                                      begin; refuse if it has data, or is one of
+ *                                                                         several and has no `is_empty`
  *    4  the bookmark fits, and the state is not lost                      resume
- *    5  no snapshot, command, bookmark or loss                            begin; refuse if it has data
+ *    5  no snapshot, command, bookmark or loss                            as 3
  *    6  no snapshot, and unsaved.mark                                     refuse
- *    7  no snapshot, and no `clear`                                       with a bookmark wait; otherwise as 3
+ *    7  no snapshot, and no `clear`                                       with a bookmark wait; otherwise begin,
+ *                                                                         or refuse if it has data
  *    8  lost, older than the snapshot, part of a restore, or empty        replace
  *    9  `save` gives exactly the snapshot's bytes                         store the snapshot's bookmark, and resume
  *   10  `is_empty` reports data                                           back it up, or refuse; then replace
@@ -91,6 +93,9 @@ struct reconcile_decision {
 
 /* Classifies a bookmark that is not foreign, beside a snapshot that ends with this entry (0: none). */
 enum reconcile_bookmark dgraft_reconcile_bookmark(struct dgraft_position bookmark, dgraft_index snapshot);
+
+/* Returns whether rows 3 and 5 refuse because the program has no `is_empty`. */
+bool dgraft_reconcile_lacks_is_empty(const struct reconcile_facts *facts);
 
 struct reconcile_decision dgraft_reconcile_decide(const struct reconcile_facts *facts);
 

@@ -100,7 +100,8 @@ void dgraft_quarantine_note_loaded(struct quarantine *quarantine);
 bool dgraft_quarantine_holds(const struct quarantine *quarantine);
 /* Returns whether the newest snapshot may hold a diverged state. */
 bool dgraft_quarantine_withholds(const struct quarantine *quarantine);
-/* Returns whether it must not be sent. That also holds if its load has differed: `save` may have the bug. */
+/* Returns whether it must not be sent. That also holds if its load has differed, because `save` may have the bug; and
+ * if it may hold a disputed state, because the copy would decide the dispute. */
 bool dgraft_quarantine_forbids_sending(const struct quarantine *quarantine);
 /* A chore, before a snapshot may begin: begins or ends the quarantine. */
 enum quarantine_demand dgraft_quarantine_tick(struct quarantine *quarantine, const struct quarantine_saves *saves);

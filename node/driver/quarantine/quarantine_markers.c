@@ -34,9 +34,7 @@ enum dgraft_status dgraft_quarantine_recall(struct quarantine *quarantine, const
     }
 
     const bool is_endless = quarantine->suspects.last == SUSPECTS_ENDLESS;
-    if (base->options.machine.digest != NULL && is_endless) { /* now a majority can confirm the state */
-        quarantine->suspects.last = dgraft_max(quarantine->suspects.first, newest);
-    } else if (base->options.machine.digest == NULL && quarantine->suspects.first != 0 && !is_endless) {
+    if (base->options.machine.digest == NULL && quarantine->suspects.first != 0 && !is_endless) {
         dgraft_base_log(base, DGRAFT_LOG_WARNING,
                         "the state of node %u had diverged, and is trusted again, because this program has no `digest` "
                         "with which members could confirm it",

@@ -51,7 +51,7 @@ static struct reconcile_facts gather_facts(const struct applier *applier, const 
         .has_clear = machine->extension->clear != NULL,
         .has_is_empty = machine->extension->is_empty != NULL,
         .wants_backup = machine->extension->copies_state};
-    if (facts.bookmark == BOOKMARK_NONE && !facts.has_is_empty) { /* only row 11 asks */
+    if (facts.bookmark == BOOKMARK_NONE && !facts.has_is_empty) { /* only rows 5 and 11 ask */
         facts.is_alone = is_only_member(applier->base);
     }
     return facts;
@@ -134,6 +134,9 @@ static enum dgraft_status refuse_start(const struct reconcile_state *reconcile_s
     }
     if (row == 6) {
         return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, "the state is lost or has no `bookmark`; " UNSAVED_TEXT);
+    }
+    if (dgraft_reconcile_lacks_is_empty(&reconcile_state->facts)) {
+        return dgraft_why_set(why, DGRAFT_STATUS_CONFIG, NO_IS_EMPTY_TEXT);
     }
     if (reconcile_state->facts.copy == COPY_NOT_TRIED) {
         return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN, NOT_EMPTY_TEXT);

@@ -19,11 +19,21 @@ static bool must_ask(const struct reconcile_facts *facts)
     return facts->has_is_empty && facts->contents == CONTENTS_NOT_ASKED;
 }
 
+bool dgraft_reconcile_lacks_is_empty(const struct reconcile_facts *facts)
+{
+    const bool is_first_start =
+        facts->source <= SOURCE_NO_COMMAND && facts->bookmark == BOOKMARK_NONE && !facts->is_lost;
+    return is_first_start && facts->wants_backup && !facts->has_is_empty && !facts->is_alone;
+}
+
 /* Rows 3, 5 and 7: commands are about to be applied to the state as it is. */
 static enum reconcile_verdict begin_unless_data(const struct reconcile_facts *facts)
 {
     if (facts->bookmark == BOOKMARK_PARTIAL) {
         return RECONCILE_REFUSE; /* it has some of the commands */
+    }
+    if (dgraft_reconcile_lacks_is_empty(facts)) {
+        return RECONCILE_REFUSE; /* it may have data, which a rebuild would drop on this member alone */
     }
     if (must_ask(facts)) {
         return RECONCILE_ASK_IS_EMPTY;

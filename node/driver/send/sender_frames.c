@@ -1,4 +1,5 @@
 /* Turns a message into a frame, which is encoded once for all its receivers, and sends it. */
+#include "node/driver/base/promise.h"
 #include "sender_parts.h"
 
 /* Drops the fragments that wait at a peer's earlier address. If that one works again, too, they would arrive twice. */
@@ -82,11 +83,12 @@ static void set_send_class(struct sender *sender, enum dgraft_message_type type,
 }
 
 /* A message about votes follows this node's news, in the same datagram: its time of day and its commit index. So a
- * candidate knows its voters' clocks when it stamps its first entry, and learns from a refusal what it lacks. */
+ * candidate knows its voters' clocks when it stamps its first entry, and learns from a refusal what it lacks. This
+ * node's promise precedes such a message, too, and with leases each answer to a leader. */
 void dgraft_sender_send_message(struct sender *sender, const struct dgraft_message *message, dgraft_node_set receivers,
                                 dgraft_time_ns wake_at_ns)
 {
-    uint8_t frames[BASE_NEWS_BYTES_MAX + DGRAFT_FRAME_HEAD_MAX]; /* they are small, and the transport copies them */
+    uint8_t frames[BASE_NEWS_BYTES_MAX + 2 * DGRAFT_FRAME_HEAD_MAX]; /* the transport copies them */
     const struct dgraft_frame_header header = dgraft_base_frame_header(sender->base, receivers);
     struct iovec piece = {.iov_base = frames};
     struct dgraft_outgoing frame = {.to = receivers, .class_ = DGRAFT_SEND_ONE_WAY, .pieces = &piece, .piece_count = 1};
@@ -95,6 +97,9 @@ void dgraft_sender_send_message(struct sender *sender, const struct dgraft_messa
     const bool is_about_votes = frame.class_ != DGRAFT_SEND_ONE_WAY;
     if (is_about_votes) {
         piece.iov_len = dgraft_base_encode_news(sender->base, receivers, frames);
+    }
+    if (is_about_votes || (sender->base->options.core.lease_drift_ppm != 0 && dgraft_promise_covers(message->type))) {
+        piece.iov_len += dgraft_promise_encode(sender->base, receivers, frames + piece.iov_len);
     }
     piece.iov_len += dgraft_frame_encode(&header, message, NULL, 0, frames + piece.iov_len);
     (void)dgraft_sender_send_frame(sender, &frame, (struct frame_options){0});

@@ -625,7 +625,7 @@ struct dgraft_difference {
  * when that member restarts. */
 struct dgraft_comparison {
     dgraft_index compared; /* the newest entry at which this node has compared itself with another; 0: none */
-    /* The answers to commands differ. Without a `digest`, a node in the minority has diverged. */
+    /* The answers to commands differ. A node in the minority has diverged. */
     struct dgraft_difference results;
     /* The digests of the states differ, which is a fault. The difference ends when they are equal again. */
     struct dgraft_difference states;
@@ -633,6 +633,9 @@ struct dgraft_comparison {
     dgraft_index load_differs;
     /* Describes the worst difference; empty if nothing differs. */
     char why[DGRAFT_WHY_BYTES];
+    /* Voters that differ from this node while no majority says who is right. Until one does, this node's state is
+     * *disputed*: it withholds its answers as a diverged one does, and sends no snapshot that may hold the difference. */
+    dgraft_node_set disputed_by;
 };
 
 struct dgraft_driver_status {
@@ -759,6 +762,9 @@ struct dgraft_driver_status {
     int64_t clock_error_ns;
     /* The initial members that must still answer before this node may become the cluster's first leader. */
     dgraft_node_set awaited;
+    /* On a leader with leases: the voters that have no leases or a shorter election timeout, or that it has not heard
+     * since its start. While there are any, each read takes a round of heartbeats. */
+    dgraft_node_set unpromised;
 };
 
 /* Fills in the node's current status. Call it on the loop's thread. */

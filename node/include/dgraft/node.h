@@ -35,8 +35,8 @@ struct dgraft_node_options {
      * address, or alone, also accepts clients by TCP. */
     const char *listen;
     enum dgraft_carrier carrier;
-    /* The cluster's key, the same on all nodes. Borrowed for the call. NULL: datagrams are neither encrypted nor
-     * authenticated, so the node listens and sends only on loopback, unless DGRAFT_WITHOUT_KEY=1 is set. */
+    /* The cluster's key, the same on all nodes. Borrowed for the call. NULL: the node fails to open with NO_KEY,
+     * unless the environment has DGRAFT_WITHOUT_KEY=loopback, or =1 for any address. */
     const struct dgraft_key *key;
     /* For transports other than udp: "HOST:PORT" of a UDP socket for clients. NULL: the same as `listen`, which must
      * not be ipc then. With "udp+tcp://" before the address, clients may also connect by TCP, at a port that the

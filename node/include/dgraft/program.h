@@ -2,7 +2,7 @@
  *
  * A program that opens another program's directory applies commands that it does not understand, and deletes them at
  * its first snapshot. To prevent this, give your program a name in the option `program` of node.h, replica.h or
- * restore.h. The name is stored in the directory, and a program with another name is refused. */
+ * restore.h. The name is stored in the directory, and a program with another name, or with none, is refused. */
 #ifndef DGRAFT_PROGRAM_H
 #define DGRAFT_PROGRAM_H
 

@@ -1,6 +1,7 @@
 /* Keeps the state in a database, so that a restart continues where the database stopped. docs/state-on-disk.md is the
  * guide. This comment describes the options of replica.h for such a state. If you set `commit`, also set `roll_back`,
- * `is_empty` and `clear`. If `is_empty` or `clear` is missing, `log` gets a warning.
+ * `is_empty` and `clear`. One of several members refuses its first startup without `is_empty`. Otherwise `log` gets a
+ * warning if `is_empty` or `clear` is missing.
  *
  * `commit` ends the database's transaction. It is called after each *batch*, on the batch's thread. A batch is up to
  * 256 calls of `apply`, or one call of `load` or `clear`. Store the batch's changes and the
@@ -39,7 +40,7 @@
  *   - A cluster's only member with `save` always saves its state at its first startup, in command version 1. If `save`
  *     fails, the member starts anyway and keeps trying. Until it succeeds, dgraft refuses to clear the state, to add
  *     members, and to restore from the directory.
- *   - Any other member must begin with an empty state, because a rebuild erases earlier data.
+ *   - A cluster's only member without `save` must begin with an empty state, because it cannot keep earlier data.
  *   - At a later startup without a bookmark, a member that is one of several replaces its state with no backup. A
  *     cluster's only member tries to make a backup first. It refuses to start if the obstacle may be transient, such as
  *     a full disk or a postponed `save`. If `save` fails for another reason, or the directory takes no more backups, it

@@ -22,7 +22,7 @@
  *
  * `program` is your program's name: at most 63 printable ASCII characters, the same in all its versions. It is stored
  * in the directory, and a directory with another name is refused, so that two programs cannot destroy each other's
- * data. NULL: any directory is opened.
+ * data. NULL: only a directory without a name is opened.
  *
  * `election_timeout_ms` says how long members wait for a silent leader before they elect another: 10 to 60,000; 0: 300.
  * Give all members the same value, at least five times the round trip between them; `log` reports a value that is too
@@ -90,7 +90,7 @@ struct dgraft_replica_status {
     /* The term in which `leader` leads; without a leader, this member's newest. A term has one leader at most, and a
      * later leader has a higher one. */
     uint64_t term;
-    bool diverged; /* this member knows that its own state is wrong, and gives no answer from it: see `difference` */
+    bool diverged; /* this member's state is wrong or disputed, and it gives no answer from it: see `difference` */
 };
 
 /* Reports this member's status, without waiting for others. It reflects every call that has ended on this member. If
@@ -167,6 +167,11 @@ enum dgraft_replica_end dgraft_replica_save(struct dgraft_replica *replica, stru
  * state a longer `timeout_ms`. */
 enum dgraft_replica_end dgraft_replica_backup(struct dgraft_replica *replica, const char *file,
                                               struct dgraft_replica_result *result, unsigned timeout_ms);
+
+/* Writes a new cluster key to `key_file`, as `raftctl key new` does, unless that file exists. Members that share a
+ * folder may all call it, even at once; other machines need a copy of the file. Returns false and a sentence in `why` if
+ * the file cannot be written. */
+bool dgraft_replica_ensure_key(const char *key_file, char *why, size_t why_bytes);
 
 #ifdef __cplusplus
 }

@@ -5,12 +5,14 @@
  * about once a second, and less often if it would take more than a twentieth of their time. A loaded or restored state
  * is checked, too. A difference is logged, and shown in the status. A member that is in the minority, or has loaded
  * another state than was saved, has *diverged*. It still votes and applies. But it answers no command, read or query,
- * avoids leading, makes no backup, and saves only when its log has grown four times as long as usual.
+ * avoids leading, makes no backup, and saves only when its log has grown four times as long as usual. While members
+ * differ and no majority says who is right, none of them answers.
  *
  * Equal states must give equal hashes: leave out addresses, padding, and the order of a hash table. So must all builds
- * of your program: to change the hash, do so from a new `version` of the cluster on, which is passed here. NULL:
- * members compare only the bytes that `apply` returns, and a member in the minority counts as diverged until its state
- * is rebuilt from the log alone, or from another member. */
+ * of your program: to change the hash, do so from a new `version` of the cluster on, which is passed here.
+ *
+ * With or without `digest`, members also compare the bytes that `apply` returns. If only these put a member in the
+ * minority, it counts as diverged until its state is rebuilt from the log alone, or from another member. */
 #include "replica.h" /* which includes this header in its place */
 
 #ifndef DGRAFT_REPLICA_TESTING_H

@@ -31,7 +31,7 @@ void dgraft_replica_describe(struct dgraft_replica *replica, struct dgraft_repli
                          (node.health == DGRAFT_HEALTH_STATE_LOST && atomic_load(&replica->batch.lacks_room));
     status->version = node.version;
     status->states_differ = node.comparison.states.members != 0 || node.wrong_from != 0;
-    status->diverged = node.wrong_from != 0;
+    status->diverged = node.wrong_from != 0 || node.comparison.disputed_by != 0;
     status->results_differ = node.comparison.results.members != 0;
     (void)snprintf(status->difference, sizeof status->difference, "%s", node.comparison.why);
     status->time_ahead_ns = node.log_time_ahead_ns;

@@ -36,7 +36,7 @@ static void take_repetition(struct caller_request *request, const struct dgraft_
         dgraft_callers_say_not_yet(request);
     }
     /* A held answer of a diverged state is dropped, and the next repetition gets BUSY. */
-    if (request->is_held && (dgraft_replica_has_diverged(request->replica) ||
+    if (request->is_held && (dgraft_replica_distrusts_state(request->replica) ||
                              dgraft_callers_try_answer(request, request->bytes.iov_base, request->bytes.iov_len))) {
         request->heard_at_ns = 0;
         dgraft_callers_release_held(request->replica->callers, 1);

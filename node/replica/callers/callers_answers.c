@@ -86,7 +86,7 @@ void dgraft_callers_answer_done(struct caller_request *request, dgraft_index ind
         kept = dgraft_callers_replies_find(&request->replica->callers->replies, index);
         reply = &kept;
     }
-    if (dgraft_replica_has_diverged(request->replica)) {
+    if (dgraft_replica_distrusts_state(request->replica)) {
         kept = (struct call_reply){.known = false};
         reply = &kept;
         result = lost;

@@ -62,7 +62,7 @@ void dgraft_callers_decide(struct caller_request *request, dgraft_term confirmed
     request->term = leadership.own_term;
     if (leadership.own_term == 0) {
         dgraft_callers_answer_not_leader(request, leadership.leader);
-    } else if (dgraft_replica_has_diverged(request->replica)) { /* it hands over, and the caller follows */
+    } else if (dgraft_replica_distrusts_state(request->replica)) { /* it hands over, and the caller follows */
         dgraft_callers_answer_plainly(request, DGRAFT_CLIENT_BUSY);
     } else if (!is_confirmed && (leadership.is_behind || kind == CALLER_QUERY)) {
         dgraft_callers_confirm(request);

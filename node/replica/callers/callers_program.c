@@ -115,7 +115,7 @@ void dgraft_callers_collect(struct dgraft_replica *replica, struct dgraft_driver
         struct caller_request *request = dgraft_callers_pop(&callers->answered);
         if (request->is_postponed) {
             dgraft_callers_begin_wait(request);
-        } else if (!request->reply.known || dgraft_replica_has_diverged(replica)) {
+        } else if (!request->reply.known || dgraft_replica_distrusts_state(replica)) {
             dgraft_callers_answer_plainly(request, DGRAFT_CLIENT_BUSY);
         } else if (request->is_rejected) {
             dgraft_callers_answer_refusal(request, CALLER_REJECTED, request->reply.bytes, request->reply.size);

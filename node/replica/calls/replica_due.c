@@ -16,7 +16,7 @@
 static bool has_usable_state(struct dgraft_replica *replica)
 {
     return !atomic_load(&replica->closing) && !dgraft_calls_lack_state(replica) &&
-           !dgraft_replica_has_diverged(replica);
+           !dgraft_replica_distrusts_state(replica);
 }
 
 static void begin_term(struct due_timer *timer, const struct driver_serving *serving)

@@ -205,6 +205,21 @@ Test(section_6_4_1, a_lease_ends_when_leadership_is_handed_over)
     rig_close(&rig);
 }
 
+Test(section_6_4_1, a_lease_needs_the_promise_of_every_voter)
+{
+    struct rig rig;
+    open_leader(&rig, 3, 100000);
+    rig_wake_at(&rig, rig.now + rig.config.heartbeat_interval_ns);
+    ack(&rig, 2, 1);
+    rig_step(&rig, (struct dgraft_event){.kind = DGRAFT_EVENT_PROMISES, .u.promises.missing = dgraft_node_set_of(4)});
+    read_id(&rig, 4);
+    cr_assert_eq(rig_count(&rig, DGRAFT_ACTION_READ_READY), 1u);
+    rig_step(&rig, (struct dgraft_event){.kind = DGRAFT_EVENT_PROMISES, .u.promises.missing = dgraft_node_set_of(3)});
+    read_id(&rig, 5);
+    cr_assert_eq(rig_count(&rig, DGRAFT_ACTION_READ_READY), 0u);
+    rig_close(&rig);
+}
+
 /* Without it, whoever restarts could elect somebody while the lease that it helped to give still runs. */
 Test(section_6_4_1, a_server_that_restarts_honours_the_lease_that_it_may_have_given)
 {

@@ -4,7 +4,8 @@ add_library(simulator STATIC
     acts/sim_acts.c acts/sim_calls.c acts/sim_calls_healed.c acts/sim_calls_operate.c acts/sim_calls_steady.c
     acts/sim_churn.c acts/sim_client_queue.c
     acts/sim_clients.c acts/sim_compare.c acts/sim_copies.c acts/sim_crowd.c acts/sim_durable.c acts/sim_faults.c
-    acts/sim_forward.c acts/sim_lag.c acts/sim_leaders.c acts/sim_leave.c acts/sim_loss.c acts/sim_nat.c
+    acts/sim_forward.c acts/sim_lag.c acts/sim_leaders.c acts/sim_leases.c acts/sim_leave.c acts/sim_loss.c
+    acts/sim_nat.c
     acts/sim_operator.c acts/sim_ports.c acts/sim_recreate.c acts/sim_replica.c acts/sim_rot.c acts/sim_sessions.c
     acts/sim_short.c acts/sim_skew.c acts/sim_stage.c acts/sim_steady.c acts/sim_transfers.c acts/sim_versions.c
     archive/sim_archive.c archive/sim_archive_check.c
@@ -55,6 +56,10 @@ dgraft_add_seeds(slice_2 ci --from 11 --seeds 10 --slice)
 dgraft_add_seeds(slice_3 ci --from 21 --seeds 10 --slice)
 dgraft_add_seeds(slice_4 ci --from 31 --seeds 10 --slice)
 dgraft_add_seeds(programs quick --seeds 12 --slice --acts digest,upgrade,clock)
+dgraft_add_seeds(diverging ci --seeds 30 --slice --acts digest)
+dgraft_add_seeds(diverging_long search --from 31 --seeds 500 --acts digest)
+dgraft_add_seeds(leases ci --seeds 12 --slice --acts leases,icmp,forward)
+dgraft_add_seeds(leases_long search --from 13 --seeds 500 --slice --acts leases,icmp,forward)
 dgraft_add_seeds(icmp ci --seeds 20 --slice --acts icmp)
 dgraft_add_seeds(forward ci --seeds 20 --slice --acts forward)
 dgraft_add_seeds(wrong_minority ci --seeds 30 --slice --acts skew,revert)

@@ -1,5 +1,7 @@
 /* Runs one seed: the loop of events, then healing, and what a healthy cluster must do (sim_run.h). */
 #include "sim_run.h"
+#include "tests/protocol/sim/acts/sim_compare.h"
+#include "tests/protocol/sim/acts/sim_leases.h"
 
 #include "wire/posix/min_max.h"
 
@@ -528,6 +530,7 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
     run->program_random.state = options->seed ^ PROGRAM_SEED;
     sim_acts_draw(run);
     sim_compare_draw(run);
+    sim_leases_draw(run);
     sim_calls_draw(run);
     run->wall_offset_most_ns = run->plan.wall_skew_ns;
     sim_nat_draw(run);
@@ -547,8 +550,9 @@ void sim_run(const struct sim_options *options, struct sim_result *result)
             stays_quiet(run) && sim_calls_healed(run) && sim_calls_steady(run) && sim_calls_check(run) &&
             sim_causes_check(run) && sim_leaders(run) && sim_transfers(run) && sim_low_on_space(run) &&
             sim_compare_flaw(run) && sim_forward_check_order(run) && sim_forward_check_copies(run) && sim_leave(run) &&
-            sim_health(run) && sim_lag(run) && sim_skew(run) && sim_crowd(run) && sim_volume(run) && sim_revert(run) &&
-            sim_history_check(run) && sim_kv(run) && sim_stored(run) && sim_life(run) && sim_callers(run)) {
+            sim_health(run) && sim_lag(run) && sim_skew(run) && sim_leases(run) && sim_crowd(run) && sim_volume(run) &&
+            sim_revert(run) && sim_history_check(run) && sim_kv(run) && sim_stored(run) && sim_life(run) &&
+            sim_callers(run)) {
             (void)(sim_stored_space(run) && sim_archive(run) && sim_feed(run) && sim_timers(run));
         }
     }

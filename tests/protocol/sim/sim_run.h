@@ -12,6 +12,7 @@
  *   sim_program.c   a program whose callbacks take long, or end it
  *   sim_compare.c   digests, and a member that is made to differ
  *   sim_versions.c  newer and older programs, upgrades, and clocks that jump
+ *   sim_leases.c    read leases, and members whose settings for them differ
  *   sim_skew.c      leases while the clocks of a minority are wrong
  *   sim_short.c     disks that all run out of space together
  *   sim_transfers.c bulk data on slow links
@@ -211,6 +212,7 @@ struct sim_port {
 };
 
 /* What goes wrong next on one node. */
+enum sim_lease { SIM_LEASE_USUAL = 0, SIM_LEASE_FORGOTTEN, SIM_LEASE_SHORT };
 enum sim_flaw { SIM_FLAW_NONE = 0, SIM_FLAW_STATE, SIM_FLAW_RESULT, SIM_FLAW_LOAD };
 
 enum sim_effect_kind { SIM_ADDS = 0, SIM_REMOVES, SIM_UPGRADES };
@@ -251,8 +253,13 @@ struct sim_node {
     struct sim_machine machine;
     uint32_t version;                              /* of the commands that it understands */
     uint64_t version_ran_ns[SIM_VERSIONS_MAX + 1]; /* the last turn of a program with each version */
+    enum sim_lease lease;
+    bool redraws_lease; /* at each start during the faults */
     enum sim_flaw flaw;
-    bool spoiled; /* its digest differs from that of the others */
+    bool spoiled;             /* its state differs from that of the others */
+    bool digest_is_blind;     /* to that difference */
+    struct dgraft_read probe; /* finds out whether it answers; `ready` is NULL once it has ended */
+    bool has_answered_probe;
     dgraft_index compared_seen;
     struct sim_stored stored;
     struct sim_stored stored_before; /* some transactions earlier */
@@ -391,9 +398,8 @@ struct sim_run {
     struct sim_upgrade_request *upgrade_requests; /* all that were ever made */
     uint32_t upgrade_request_count;
     uint64_t wall_offset_most_ns;
-    struct sim_crowd *crowd;          /* owned; NULL: the session table was not filled */
-    dgraft_index flawed_at;           /* the entry at which a member was made to differ; 0: none */
-    struct dgraft_read diverged_read; /* on the member with that flaw */
+    struct sim_crowd *crowd; /* owned; NULL: the session table was not filled */
+    dgraft_index flawed_at;  /* the entry at which a member was made to differ; 0: none */
     struct sim_targets targets;
 };
 
@@ -596,17 +602,6 @@ bool sim_program_survives(struct sim_node *node, uint64_t operation);
 /* Lets time pass in a callback. */
 void sim_program_takes_time(struct sim_node *node, size_t commands);
 void sim_program_is_busy(struct sim_node *node, uint64_t duration_ns);
-
-/* sim_compare.c */
-void sim_compare_draw(struct sim_run *run);
-void sim_compare_options(struct sim_node *node, struct dgraft_driver_options *options);
-/* Call these after the state machine has applied a command or loaded a snapshot: the node's flaw may strike. */
-void sim_compare_applied(struct sim_node *node, const struct dgraft_applied *entry);
-void sim_compare_loaded(struct sim_node *node);
-/* I-EQUAL: no node reports a difference between equal members. */
-void sim_compare_turned(struct sim_node *node, const struct dgraft_driver_status *status);
-/* L-DIFFER: all members report one that differs within five seconds, and until it is rebuilt. */
-bool sim_compare_flaw(struct sim_run *run);
 
 /* sim_versions.c */
 void sim_versions_options(struct sim_node *node, struct dgraft_driver_options *options);

@@ -109,6 +109,12 @@ static void answer_question(void *unused, const void *question, size_t size)
     dgraft_replica_reply(&state.tally, sizeof state.tally);
 }
 
+static bool is_empty(void *unused)
+{
+    (void)unused;
+    return state.tally.total == 0;
+}
+
 /* The tests kill processes, but cut no power: a rename is enough. */
 static void commit(void *unused, const void *bookmark)
 {
@@ -211,6 +217,7 @@ int main(int count, char **arguments)
     if (state_path != NULL) {
         read_state();
         options.commit = commit;
+        options.is_empty = is_empty;
         options.bookmark = state.bookmark;
     }
     struct dgraft_replica *replica = dgraft_replica_open(&options, why, sizeof why);

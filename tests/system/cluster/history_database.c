@@ -207,6 +207,15 @@ static bool clear(void *unused)
     return dprintf(history_file, "cleared\n") > 0;
 }
 
+static bool is_empty(void *unused)
+{
+    sqlite3_stmt *row = prepare_sql(database, "SELECT 1 FROM commands");
+    const bool has_row = sqlite3_step(row) == SQLITE_ROW;
+    (void)unused;
+    (void)sqlite3_finalize(row);
+    return !has_row;
+}
+
 static void set_functions(struct dgraft_replica_options *options)
 {
     static unsigned char bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
@@ -223,6 +232,7 @@ static void set_functions(struct dgraft_replica_options *options)
     options->load = NULL;
     options->load_from = load_from;
     options->clear = clear;
+    options->is_empty = is_empty;
 }
 
 void database_open(struct dgraft_replica_options *options, int history, void (*replaced)(uint64_t place))

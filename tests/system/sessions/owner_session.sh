@@ -72,7 +72,10 @@ start 1
 stop 1
 [ -e n1/program.mark ] || die "the directory was not marked again"
 
-# A program without a name may use it, and then it is raftd's no more.
+# A program without a name may use it only without the mark, and then it is raftd's no more.
+expect 1 "$other" n1 "$(at 1)" command
+says err '"raftd", and this one has no name'
+rm n1/program.mark
 expect 0 "$other" n1 "$(at 1)" command
 refused n1
 

@@ -200,6 +200,9 @@ static struct program *make(unsigned id, const char *name, const char *members_l
                                             .freeze = freeze,
                                             .load_from = load_from,
                                             .clear = clear}};
+    if (members_list != NULL && strchr(members_list, ',') != NULL) {
+        program->options.is_empty = is_empty; /* one of several members needs it */
+    }
     (void)snprintf(program->directory, sizeof program->directory, "%s/%s%u", room, name, id);
     return program;
 }
@@ -450,6 +453,8 @@ static void data_from_before_the_first_start_is_kept(void)
 
     struct program *joiner = make(2, "earlier", two);
     MUST(add_member, founder->replica, 2, addresses[1]);
+    joiner->options.is_empty = NULL;
+    CHECK(!try_restart(joiner) && strstr(why, "no `is_empty`") != NULL, "%s", why);
     joiner->options.is_empty = is_empty;
     joiner->stored = 5;
     CHECK(!try_restart(joiner) && strstr(why, "not empty") != NULL && access(joiner->directory, F_OK) != 0, "%s", why);

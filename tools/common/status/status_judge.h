@@ -140,6 +140,8 @@ enum status_severity {
     X(TIME_AHEAD, "log_time_ahead", STATUS_NOTE, describe_time_ahead)                                                  \
     /* its clock is `ahead_ms` ahead of the majority's, or `behind_ms` behind it */                                    \
     X(CLOCK_DIFFERS, "clock_differs", STATUS_NOTE, describe_clock_differs)                                             \
+    /* it leads with leases, and has none, because `nodes` have not promised it */                                     \
+    X(LEASE_UNUSED, "lease_unused", STATUS_NOTE, describe_lease_unused)                                                \
     /* its state has no room, as its `message` says */                                                                 \
     X(NOT_STORED, "state_not_stored", STATUS_FAULT, describe_not_stored)                                               \
     /* its log takes no entries until a snapshot has made room; `message`, if set, says what hinders that */           \

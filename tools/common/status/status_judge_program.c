@@ -1,5 +1,6 @@
 /* Finds out what is wrong with the members' programs: their states or results differ, they are too old for the cluster,
- * or their clocks are wrong. The members have compared themselves; this sums up their reports. */
+ * their clocks are wrong, or they disagree about leases. The members have compared themselves; this sums up their
+ * reports. */
 #include "status_check.h"
 
 /* Clocks that are set by hand, or not at all, differ by less. */
@@ -26,9 +27,11 @@ static const json_t *comparison_field(const struct status_row *row, const char *
     return json_object_get(json_object_get(row->json, "comparison"), name);
 }
 
-static bool knows_it_has_diverged(const struct status_row *row)
+/* Returns whether a node gives no answers, because its state has diverged or is disputed. */
+static bool distrusts_state(const struct status_row *row)
 {
-    return status_number(json_object_get(row->json, "health"), "wrong_from") != 0;
+    return status_number(json_object_get(row->json, "health"), "wrong_from") != 0 ||
+           status_nodes_in(comparison_field(row, "disputed_by")) != 0;
 }
 
 bool status_doubts_own_state(const struct status_row *row)
@@ -36,7 +39,7 @@ bool status_doubts_own_state(const struct status_row *row)
     const json_t *why = json_object_get(row->json, "unhealthy_why");
     const bool is_listed =
         json_is_object(comparison_field(row, "states")) || json_is_integer(comparison_field(row, "load_differs"));
-    return (is_listed || knows_it_has_diverged(row)) && json_is_string(why) &&
+    return (is_listed || distrusts_state(row)) && json_is_string(why) &&
            json_equal(why, comparison_field(row, "why")) != 0;
 }
 
@@ -104,6 +107,18 @@ static bool judge_clock(struct status_check *check, const struct status_row *row
     return true;
 }
 
+static void judge_lease(struct status_check *check, const struct status_row *row)
+{
+    const dgraft_node_set unpromised =
+        status_nodes_in(json_object_get(json_object_get(row->json, "health"), "unpromised"));
+    if (unpromised != 0) {
+        status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_LEASE_UNUSED,
+                                                      .node = row->node,
+                                                      .nodes = unpromised,
+                                                      .since_ms = STATUS_UNKNOWN_MS});
+    }
+}
+
 void status_judge_program(struct status_check *check)
 {
     struct status_cause ahead = {.kind = STATUS_CAUSE_TIME_AHEAD, .since_ms = STATUS_UNKNOWN_MS};
@@ -114,6 +129,7 @@ void status_judge_program(struct status_check *check)
             continue;
         }
         judge_release(check, row);
+        judge_lease(check, row);
 
         const uint64_t loaded = status_number(json_object_get(row->json, "comparison"), "load_differs");
         if (loaded != 0) {
@@ -121,7 +137,7 @@ void status_judge_program(struct status_check *check)
                                                           .node = row->node,
                                                           .index = loaded,
                                                           .since_ms = STATUS_UNKNOWN_MS});
-        } else if (knows_it_has_diverged(row) &&
+        } else if (distrusts_state(row) &&
                    status_nodes_in(json_object_get(comparison_field(row, "states"), "minority")) == 0) {
             status_check_add(check, (struct status_cause){.kind = STATUS_CAUSE_UNHEALTHY,
                                                           .node = row->node,

@@ -100,3 +100,12 @@ void describe_clock_differs(struct line *line, const struct status_judgement *ju
     line_add(line, " %s the other clocks", cause->ahead_ms != 0 ? "ahead of" : "behind");
     line_add(line_begin_advice(line), ": check the members' time service");
 }
+
+void describe_lease_unused(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
+{
+    (void)judged;
+    line_add(line, "; node %" PRIu64 " reads without its lease, which lacks the promise of ", cause->node);
+    line_add_nodes(line, cause->nodes);
+    line_add(line_begin_advice(line),
+             ": run every voter with read leases, the same election timeout, and dgraft 0.11.0 or later");
+}

@@ -21,13 +21,14 @@
 Every member calls `apply` with the same commands in the same order. A command is done once a majority of the members
 have it on disk; from then on it is never lost and never done twice. An exception in `apply` ends the process.
 
-    State     the methods that your class needs
-    Replica   a member: commands, reads, status and administration; blocking, with futures, or for asyncio
-    Caller    commands and queries from a process that is not a member; see Accepting and Queryable
-    publish   events from `apply`, which a Caller follows
-    Due       timers: the method `next_due` lets the leader submit a command when it is due
-    check     finds bugs that would make members diverge, for your unit tests
-    Client    a client for raftd, the key-value server that comes with dgraft
+    State       the methods that your class needs
+    Replica     a member: commands, reads, status and administration; blocking, with futures, or for asyncio
+    ensure_key  makes the key that members need, as `raftctl key new` does
+    Caller      commands and queries from a process that is not a member; see Accepting and Queryable
+    publish     events from `apply`, which a Caller follows
+    Due         timers: the method `next_due` lets the leader submit a command when it is due
+    check       finds bugs that would make members diverge, for your unit tests
+    Client      a client for raftd, the key-value server that comes with dgraft
 
 `pip install ./tools/python` in a clone compiles the C library and puts it into the package. DGRAFT_LIBRARY chooses
 another one, at installation or at import: the absolute path of a libdgraft_shared.so.0, or `system`.
@@ -44,6 +45,7 @@ from ._errors import Cause, Error, Gap, GivenUp, NotDone, NotStored, NotYet, Ope
 from ._errors import SaveLater, StateLost, Unknown
 from ._events import Change, Cursor, Event, Page
 from ._feed import AsyncFeed, Feed
+from ._key import ensure_key
 from ._kv import Client
 from ._machine import Context, State, context, note_size, publish, save_version
 from ._outside import Accepting, Queryable
@@ -54,7 +56,7 @@ __all__ = ['Accepting', 'AsyncFeed', 'Caller', 'Cause', 'Change', 'Clearable', '
            'Due', 'Durable', 'Error', 'Event', 'Feed', 'Finding', 'Freezable', 'Gap', 'GivenUp', 'Member', 'NotDone',
            'NotStored', 'NotYet', 'OpenError', 'Page', 'Queryable', 'Refused', 'Replica', 'Report', 'Result',
            'ResultLost', 'SaveLater', 'State', 'StateLost', 'Status', 'Streaming', 'Unknown', 'View', 'check',
-           'context', 'note_size', 'publish', 'save_version']
+           'context', 'ensure_key', 'note_size', 'publish', 'save_version']
 
 for _name in __all__:  # for tracebacks and help()
     globals()[_name].__module__ = __name__

@@ -35,7 +35,7 @@ class Status:
     majority_lacks_room: bool = False  # too many voters with a state on a disk are short of disk space
     lacks_room: bool = False  # this member lacks disk space for its log, its state, or a snapshot that it needs
     term: int = 0  # in which `leader` leads; a later leader has a higher one. Without a leader, this member's newest
-    diverged: bool = False  # this member knows that its own state has diverged, and gives no answer from it
+    diverged: bool = False  # this member's state is wrong or disputed, and it gives no answer from it
 
 
 def status_of(replica: int) -> Status:

@@ -450,6 +450,8 @@ int command_bench(int argc, char **argv)
     struct bench_report report = {
         .settings = &settings, .node = arguments.node, .floor = arguments.floor, .rounds = (uint32_t)arguments.rounds};
     struct sigaction action = {.sa_handler = on_signal};
+    (void)setenv("DGRAFT_WITHOUT_KEY", "loopback",
+                 0); /* its members hold no data, and only --sealed gives them a key */
     (void)sigaction(SIGINT, &action, NULL);
     (void)sigaction(SIGTERM, &action, NULL);
     bool done = arguments.transports                      ? bench_transports(&arguments)

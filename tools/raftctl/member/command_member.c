@@ -226,7 +226,7 @@ const struct argp command_member_argp = {
     "Examples:\n"
     "  export DGRAFT_SERVERS=127.0.0.1:7001\n"
     "  raftctl format n4 --node 4 --join 127.0.0.1:7001\n"
-    "  raftd n4 --listen 127.0.0.1:7004 &\n"
+    "  raftd n4 --key three.key --listen 127.0.0.1:7004 &\n"
     "  raftctl member add 4=127.0.0.1:7004\n"
     "  raftctl member list\n"
     "  raftctl member remove 4",

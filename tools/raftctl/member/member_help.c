@@ -18,7 +18,7 @@ const struct cli_subcommand member_subcommands[] = {
      "" WAIT_HELP CHANGE_EXIT_HELP "\n\n"
      "Examples:\n"
      "  raftctl format n5 --node 5 --join 127.0.0.1:7001\n"
-     "  raftd n5 --listen 127.0.0.1:7005 &\n"
+     "  raftd n5 --key three.key --listen 127.0.0.1:7005 &\n"
      "  raftctl member add 5=127.0.0.1:7005 --learner --servers 127.0.0.1:7001"},
     {"promote", "N", "w",
      "Makes learner N a voter as soon as it has caught up."

@@ -215,12 +215,13 @@ static int await_rebuild(struct sql_cluster *cluster, unsigned wait_ms, struct s
 int sql_cluster_check_not_diverged(struct sql_cluster *cluster, struct sql_why *why)
 {
     struct dgraft_replica_status status;
-    if (cluster->closed || !dgraft_replica_has_diverged(cluster->replica)) {
+    if (cluster->closed || !dgraft_replica_distrusts_state(cluster->replica)) {
         return SQLITE_OK;
     }
 
     dgraft_replica_get_status(cluster->replica, &status);
-    return SQL_FAIL(why, SQL_NOT_DONE, "this member's copy has diverged, so use another member: %s", status.difference);
+    return SQL_FAIL(why, SQL_NOT_DONE, "this member's copy may have diverged, so use another member: %s",
+                    status.difference);
 }
 
 int sql_cluster_open_view(struct sql_cluster *cluster, enum sql_freshness freshness, unsigned wait_ms,

@@ -50,7 +50,8 @@
     X(REVERT, "revert", ACT_REVERT, 100000)                                                                            \
     X(ARCHIVE, "archive", ACT_ARCHIVE, 50000)                                                                          \
     X(FEED, "feed", ACT_FEED, 50000)                                                                                   \
-    X(TIMERS, "timers", ACT_TIMERS, 50000)
+    X(TIMERS, "timers", ACT_TIMERS, 50000)                                                                             \
+    X(LEASES, "leases", ACT_LEASES, 60000)
 
 enum sim_act {
 #define SIM_ACT_ENUM(name, text, count, share) SIM_ACT_##name,

@@ -1,10 +1,7 @@
-/* Members compare their results and, in the act "digest", their states. Equal members must never be reported
- * (I-EQUAL). At the end of a run with that act, one member of the healthy cluster gets a flaw. Every member must report
- * it in time, and none after that member was rebuilt (L-DIFFER). If that member can know that its state is wrong, it must
- * hand over and pass on no snapshot of it; no other may take its own for wrong (L-WRONG). Nor may it answer a read
- * (I-ANSWER). */
+/* Plants a flaw in one member, and checks what all members do about it (sim_compare.h). */
+#include "sim_compare.h"
+
 #include "sim_stage.h"
-#include "tests/protocol/sim/sim_run.h"
 
 #include <xxhash.h>
 
@@ -31,7 +28,8 @@ static uint64_t digest(void *context, uint32_t version)
         sim_random_chance(&run->program_random, SLOW_DIGESTS)) {
         sim_program_is_busy(node, sim_random_between(&run->program_random, 1, 150) * NS_PER_MS);
     }
-    return XXH3_64bits_withSeed(&node->machine, sizeof node->machine, version) + node->spoiled;
+    return XXH3_64bits_withSeed(&node->machine, sizeof node->machine, version) +
+           (node->spoiled && !node->digest_is_blind);
 }
 
 void sim_compare_draw(struct sim_run *run)
@@ -45,7 +43,8 @@ void sim_compare_draw(struct sim_run *run)
 void sim_compare_options(struct sim_node *node, struct dgraft_driver_options *options)
 {
     options->machine.digest = has_digest(node) ? digest : NULL;
-    node->spoiled = false;
+    node->spoiled = node->digest_is_blind = false;
+    node->probe.ready = NULL;
 }
 
 void sim_compare_applied(struct sim_node *node, const struct dgraft_applied *entry)
@@ -54,7 +53,7 @@ void sim_compare_applied(struct sim_node *node, const struct dgraft_applied *ent
         node->spoiled = true;
     } else if (node->flaw == SIM_FLAW_RESULT && entry->remembered != NULL) {
         entry->remembered->bytes[entry->remembered->size++] = 1;
-        node->spoiled = !has_digest(node); /* nothing can show that its state is right */
+        node->spoiled = node->digest_is_blind = true;
     } else {
         return;
     }
@@ -65,6 +64,7 @@ void sim_compare_applied(struct sim_node *node, const struct dgraft_applied *ent
 void sim_compare_loaded(struct sim_node *node)
 {
     node->spoiled = node->flaw == SIM_FLAW_LOAD;
+    node->digest_is_blind = false;
     if (node->spoiled) {
         node->flaw = SIM_FLAW_NONE;
     }
@@ -95,6 +95,7 @@ struct trial {
     struct sim_node *flawed;
     dgraft_node_set members;
     dgraft_node_set comparing; /* the members that can notice this flaw */
+    dgraft_node_set absent;    /* members that are down when it strikes */
     bool loaded;               /* clients go on writing */
     uint64_t installs;         /* of snapshots, before the flaw */
 };
@@ -238,13 +239,38 @@ static bool fail(const struct trial *trial, const struct sim_node *node, const c
                           node->id, sim_stage_status(node).comparison.why);
 }
 
+/* Returns whether a node reports that it differs from a voter. */
+static bool differs_from_voter(const struct sim_node *node)
+{
+    const struct dgraft_driver_status status = sim_stage_status(node);
+    return ((status.comparison.states.members | status.comparison.results.members) & status.core.membership.voters) !=
+           0;
+}
+
 static void note_read(void *context, enum dgraft_status status, dgraft_node_id leader)
 {
     struct sim_node *node = context;
     (void)leader;
-    if (status == DGRAFT_OK && !node->dying && sim_stage_status(node).wrong_from != 0) {
-        sim_check_fail(node->check, "I-ANSWER: node %u lets a read see its diverged state", node->id);
+    node->probe.ready = NULL;
+    node->has_answered_probe = status == DGRAFT_OK && !node->dying;
+    if (node->has_answered_probe && node->spoiled &&
+        (sim_stage_status(node).wrong_from != 0 || differs_from_voter(node))) {
+        sim_check_fail(node->check, "I-ANSWER: node %u knows of a difference, and lets a read see its flaw", node->id);
     }
+}
+
+/* A replica judges its driver's reads itself, which the act "stored" checks. */
+static void probe(struct sim_node *node)
+{
+    if (node->driver == NULL || node->probe.ready != NULL || sim_does(node->run, SIM_ACT_CALLS)) {
+        return;
+    }
+
+    node->probe = (struct dgraft_read){.context = node, .ready = note_read};
+    if (dgraft_driver_read(node->driver, &node->probe) != DGRAFT_OK) {
+        node->probe.ready = NULL;
+    }
+    sim_node_plan_turn(node, node->run->now_ns);
 }
 
 /* Checks a member whose flaw all have reported. The clients go on writing, so it may have had to save meanwhile. */
@@ -253,17 +279,9 @@ static bool does_no_harm(const struct trial *trial)
     struct sim_run *run = trial->run;
     const struct sim_node *node = trial->flawed;
     const struct dgraft_comparison comparison = sim_stage_status(node).comparison;
-    const bool knows = trial->flaw == SIM_FLAW_LOAD || comparison.states.minority != 0 ||
-                       (!has_digest(node) && comparison.results.minority != 0);
+    const bool knows = trial->flaw == SIM_FLAW_LOAD || (comparison.states.minority | comparison.results.minority) != 0;
 
-    /* A replica judges its driver's reads itself, which the act "stored" checks. */
-    if (knows && node->driver != NULL && !sim_does(run, SIM_ACT_CALLS)) {
-        run->diverged_read = (struct dgraft_read){.context = trial->flawed, .ready = note_read};
-        if (dgraft_driver_read(node->driver, &run->diverged_read) == DGRAFT_OK) {
-            sim_node_plan_turn(trial->flawed, run->now_ns);
-        }
-    }
-
+    probe(trial->flawed);
     for (const uint64_t until_ns = run->now_ns + YIELD_NS; knows && run->now_ns < until_ns && go_on(trial);) {
     }
     if (node->driver == NULL || state_was_copied(trial) || run->plan.rot != 0) {
@@ -318,14 +336,99 @@ static bool rebuild(const struct trial *trial)
     return wrong != NULL ? fail(trial, wrong, "after it was rebuilt,") : !sim_check_broken(&run->check);
 }
 
+/* Stops as many voters as the cluster can do without, so that the sound ones are no majority. */
+static bool stop_witnesses(struct trial *trial, dgraft_node_set voters)
+{
+    struct sim_run *run = trial->run;
+    while (dgraft_node_set_count(trial->absent) < (dgraft_node_set_count(voters) - 1) / 2) {
+        const dgraft_node_set others = voters & ~trial->absent & ~dgraft_node_set_of(trial->flawed->id);
+        struct sim_node *node = &run->nodes[dgraft_node_set_first(others)];
+        trial->absent |= dgraft_node_set_of(node->id);
+        sim_node_crash(node, SIM_CRASH_PROCESS);
+        node->incarnation++; /* cancels its planned restart */
+    }
+
+    trial->comparing &= ~trial->absent;
+    return sim_stage_settle(run, trial->members & ~trial->absent) != NULL;
+}
+
+/* Keeps reading from all members. Returns the sound ones that have answered no read in this time. */
+static dgraft_node_set find_silent(const struct trial *trial, uint64_t limit_ns)
+{
+    struct sim_run *run = trial->run;
+    dgraft_node_set silent = trial->comparing & ~dgraft_node_set_of(trial->flawed->id);
+    for (dgraft_node_id id = 1; id <= run->plan.nodes; id++) {
+        run->nodes[id].has_answered_probe = false;
+    }
+
+    const uint64_t until_ns = run->now_ns + limit_ns;
+    while (silent != 0 && run->now_ns < until_ns && sim_go_on(run, run->now_ns + STEP_NS)) {
+        for (dgraft_node_id id = 1; id <= run->plan.nodes; id++) {
+            silent &= run->nodes[id].has_answered_probe ? ~dgraft_node_set_of(id) : UINT64_MAX;
+            probe(&run->nodes[id]);
+        }
+    }
+    return silent;
+}
+
+/* The running members have reported the flaw. Commands go on for a while, and then the witnesses return. */
+static bool settles_dispute(const struct trial *trial)
+{
+    struct sim_run *run = trial->run;
+    const uint64_t until_ns = run->now_ns + sim_random_below(&run->program_random, REPORT_NS);
+    do {
+        probe(trial->flawed);
+    } while (go_on(trial) && run->now_ns < until_ns);
+
+    bool may_lack_verdict = false; /* a snapshot that includes the flawed entry hides its result, or is withheld */
+    for (dgraft_node_id id = 1; id <= run->plan.nodes; id++) {
+        if (dgraft_node_set_has(trial->absent, id)) {
+            sim_node_open(&run->nodes[id]);
+        }
+        may_lack_verdict = may_lack_verdict || sim_stage_status(&run->nodes[id]).snapshots.made != 0;
+    }
+
+    dgraft_node_set silent = find_silent(trial, REBUILD_NS);
+    for (dgraft_node_set left = trial->absent; left != 0; left &= left - 1) {
+        const struct sim_node *witness = &run->nodes[dgraft_node_set_first(left)];
+        if (sim_stage_status(witness).comparison.load_differs != 0) {
+            return sim_check_fail(&run->check, "I-WITNESS: node %u has got the flawed state", witness->id);
+        }
+    }
+
+    if (silent != 0 && may_lack_verdict) {
+        sim_stage_restart(trial->flawed);
+        for (silent = find_silent(trial, REPORT_NS); silent != 0; silent &= silent - 1) {
+            sim_stage_restart(&run->nodes[dgraft_node_set_first(silent)]);
+        }
+        silent = find_silent(trial, REBUILD_NS);
+    }
+    if (silent != 0) {
+        const struct sim_node *node = &run->nodes[dgraft_node_set_first(silent)];
+        return sim_check_fail(&run->check, "L-DISPUTE: node %u is sound, and answers nothing: %.200s", node->id,
+                              sim_stage_status(node).unhealthy_why);
+    }
+
+    run->counts.of[SIM_COUNT_DISPUTE]++;
+    return !sim_check_broken(&run->check);
+}
+
+/* Returns whether the flaw is to strike while members are down. All must be able to notice it. */
+static bool draws_dispute(const struct trial *trial, dgraft_node_set voters)
+{
+    struct sim_run *run = trial->run;
+    return sim_random_chance(&run->program_random, SIM_PERCENT(50)) && trial->flaw != SIM_FLAW_LOAD &&
+           trial->comparing == voters && trial->members == voters && dgraft_node_set_count(voters) >= 3 &&
+           sim_stage_is_clear(run) && !sim_does(run, SIM_ACT_CALLS);
+}
+
 /* Chooses a flaw and a member. Returns false if no two members could notice it. */
 static bool draw_trial(struct sim_run *run, const struct sim_node *leader, struct trial *trial)
 {
     struct sim_random *random = &run->program_random;
     *trial = (struct trial){.run = run,
                             .flaw = (enum sim_flaw)sim_random_between(random, SIM_FLAW_STATE, SIM_FLAW_LOAD),
-                            .members = dgraft_membership_all(&run->check.ghosts[leader->id].seen.membership),
-                            .installs = run->counts.of[SIM_COUNT_SNAPSHOT_RECEIVED]};
+                            .members = dgraft_membership_all(&run->check.ghosts[leader->id].seen.membership)};
     trial->loaded = sim_random_chance(random, SIM_PERCENT(50));
     if (run->plan.durable != 0 || (trial->flaw == SIM_FLAW_LOAD && run->plan.snapshots.every == 0)) {
         trial->flaw = SIM_FLAW_STATE;
@@ -355,6 +458,12 @@ bool sim_compare_flaw(struct sim_run *run)
         return true;
     }
 
+    const dgraft_node_set voters = sim_stage_status(leader).core.membership.voters;
+    if (draws_dispute(&trial, voters) && !stop_witnesses(&trial, voters)) {
+        return false;
+    }
+
+    trial.installs = run->counts.of[SIM_COUNT_SNAPSHOT_RECEIVED];
     run->check.flawed = true;
     sim_trace_line(&run->trace, trial.flawed->id, "gets flaw %d", (int)trial.flaw);
     if (!(trial.flaw == SIM_FLAW_LOAD ? plant_in_load(&trial) : plant_in_command(&trial))) {
@@ -367,5 +476,8 @@ bool sim_compare_flaw(struct sim_run *run)
     }
 
     run->counts.of[counts[trial.flaw]]++;
-    return wrong != NULL ? fail(&trial, wrong, "five seconds later") : does_no_harm(&trial) && rebuild(&trial);
+    if (wrong != NULL) {
+        return fail(&trial, wrong, "five seconds later");
+    }
+    return trial.absent != 0 ? settles_dispute(&trial) : does_no_harm(&trial) && rebuild(&trial);
 }

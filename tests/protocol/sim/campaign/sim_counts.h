@@ -56,6 +56,7 @@
     X(READ_REFUSED, "reads refused")                                                                                   \
     X(READ_REQUEST, "reads that a follower asked its leader about")                                                    \
     X(READ_ANSWER, "answers to those")                                                                                 \
+    X(ACT_LEASES, "leaders with a lease whose followers changed their settings")                                       \
     X(LEASE, "turns of a leader with a lease")                                                                         \
     X(SLEPT_IN_TURN, "turns that began before a pause and ended after it")                                             \
     X(TIMEOUT_NOW, "leaders that told another node to campaign")                                                       \
@@ -151,6 +152,7 @@
     X(ACT_DIGEST, "flaws in a member's state that all reported")                                                       \
     X(FLAW_RESULT, "flaws in a result that all reported")                                                              \
     X(FLAW_LOAD, "flaws in loading that all reported")                                                                 \
+    X(DISPUTE, "flaws while too few members ran for a verdict")                                                        \
     X(REBUILT, "flawed members that were rebuilt")                                                                     \
     X(ACT_CALLS, "calls of replica.h that ended")                                                                      \
     X(CALLS_RETRY_DONE, "of those, retries that were done")                                                            \

@@ -189,7 +189,7 @@ struct dgraft_replica_options sim_life_program(struct sim_life_member *member, c
         options.commit = commit;
         options.roll_back = roll_back;
         options.clear = clear;
-        options.is_empty = plan->has_is_empty ? is_empty : NULL;
+        options.is_empty = plan->has_is_empty || member->listed > 1 ? is_empty : NULL;
         options.bookmark = member->committed.bookmark;
     }
     if (member->world->callers != NULL) {

@@ -29,7 +29,7 @@ static void draw_plan(struct sim_stored_plan *plan, struct sim_random *random)
     plan->has_digest = sim_random_chance(random, SIM_PERCENT(75));
     plan->has_roll_back = sim_random_chance(random, SIM_PERCENT(75));
     plan->has_clear = sim_random_chance(random, SIM_PERCENT(75));
-    plan->has_is_empty = sim_random_chance(random, SIM_PERCENT(75));
+    plan->has_is_empty = sim_random_chance(random, SIM_PERCENT(75)) || plan->members > 1;
     plan->has_load_from = sim_random_chance(random, SIM_PERCENT(50));
     plan->replaces_in_place = sim_random_chance(random, SIM_PERCENT(25));
     plan->has_map = sim_random_chance(random, SIM_PERCENT(60));
@@ -113,6 +113,19 @@ static bool needs_operator(const struct sim_stored_member *member)
            2 * dgraft_node_set_count(stranded) > member->world->plan.members;
 }
 
+/* Returns whether a member disputes with one whose state is another indeed, or is not there to be compared. */
+static bool is_rightly_disputed(const struct sim_stored_member *member)
+{
+    for (dgraft_node_set left = member->status.comparison.disputed_by; left != 0; left &= left - 1) {
+        const struct sim_stored_member *other = &member->world->members[dgraft_node_set_first(left)];
+        if (other->process == NULL || sim_stored_is_lost(other) ||
+            other->process->state.data.error != member->process->state.data.error) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Returns what a member still lacks; NULL: nothing. A save that the program has refused is repeated after a pause. */
 static const char *find_lack(const struct sim_stored_member *member, uint64_t since_ns, uint64_t applied)
 {
@@ -124,7 +137,7 @@ static const char *find_lack(const struct sim_stored_member *member, uint64_t si
     if (!status->healthy && !(status->health == DGRAFT_HEALTH_DIFFERS && world->errors > 0)) {
         return "is not healthy";
     }
-    const bool owes_answer = status->wrong_from == 0 && world->done_ns[member->id] <= since_ns;
+    const bool owes_answer = status->wrong_from == 0 && !is_rightly_disputed(member) && world->done_ns[member->id] <= since_ns;
     if (member->versions[member->newest].data.count < applied || owes_answer) {
         return "has not done a command";
     }
@@ -223,7 +236,7 @@ static bool commits_with_full_members(struct sim_stored_world *world)
 
     other->map_bytes = 0;
     const uint64_t since_ns = world->now_ns + NS_PER_S;
-    while (world->done_ns[whole->id] < since_ns && !lacks_majority(world, whole) && whole->status.wrong_from == 0) {
+    while (world->done_ns[whole->id] < since_ns && !lacks_majority(world, whole) && !sim_stored_distrusts(&whole->status)) {
         if (world->now_ns > since_ns + SIM_STORED_SETTLE_NS) {
             return sim_stored_fail(whole, "L-NEEDED", "does no command while member %u is full: %s", full->id,
                                    whole->status.unhealthy_why);
@@ -249,8 +262,7 @@ static bool syncs_marks_away(struct sim_stored_member *member)
 static bool keeps_foreign_data(struct sim_stored_world *world)
 {
     struct sim_stored_member *member = &world->members[1];
-    if (member->status.core.snapshot.size == 0 || world->errors > 0 ||
-        (!world->plan.has_is_empty && world->plan.members > 1)) {
+    if (member->status.core.snapshot.size == 0 || world->errors > 0) {
         return true;
     }
 

@@ -395,4 +395,10 @@ void sim_stored_check_started(struct sim_stored_member *member);
 void sim_stored_check_turned(struct sim_stored_member *member);
 void sim_stored_check_snapshots(struct sim_stored_member *member);
 
+/* Returns whether a member gives no answers, because its state has diverged or is disputed. */
+static inline bool sim_stored_distrusts(const struct dgraft_driver_status *status)
+{
+    return status->wrong_from != 0 || status->comparison.disputed_by != 0;
+}
+
 #endif

@@ -18,7 +18,7 @@ static bool knows_divergence(const struct sim_stored_member *member)
         return false;
     }
     dgraft_driver_status(member->host.process.driver, &status);
-    return status.wrong_from != 0;
+    return sim_stored_distrusts(&status);
 }
 
 /* Returns whether a member may have withheld an answer since a call began. */

@@ -182,7 +182,7 @@ static void watch_error(struct sim_stored_member *member)
     struct sim_stored_process *process = member->process;
     const uint64_t now_ns = member->world->now_ns;
     const bool knows = member->status.wrong_from != 0 && member->status.comparison.load_differs == 0;
-    if (member->status.wrong_from != 0) {
+    if (sim_stored_distrusts(&member->status)) {
         member->diverged_ns = now_ns;
     }
     if (!knows || member->disk_bytes != UINT64_MAX || member->status.poisoned) {

@@ -31,6 +31,7 @@ static void draw_plan(struct sim_stored_plan *plan, struct sim_random *random)
     *plan = (struct sim_stored_plan){
         .has_roll_back = true, .has_clear = true, .snapshot_every = SIM_STORED_CALLS_MAX, .volume_bytes = volume_bytes};
     plan->members = sim_random_chance(random, SIM_PERCENT(20)) ? 1 : SIM_STORED_MEMBERS_MAX;
+    plan->has_is_empty = plan->members > 1;
     plan->work_ms = sim_random_between(random, 8, 100);
     plan->late_saves = sim_random_chance(random, SIM_PERCENT(20)) ? 900000 : 0;
 

@@ -73,8 +73,6 @@ static void watch_consent(struct sim_stored_world *world, const struct sim_packe
     } else if (kind == DGRAFT_CONSENT_SUSPECT_WITHHELD) {
         sim_stored_note(&world->members[packet->to], SIM_COUNT_STORED_WITHHELD);
         world->members[packet->to].withheld_ns = world->now_ns;
-    } else if (kind > DGRAFT_CONSENT_PAUSE_REFUSED && kind < DGRAFT_CONSENT_ROOM_AGAIN) {
-        sim_stored_fail(&world->members[packet->from], "I-SUSPECT", "has sent a CONSENT of kind %u", kind);
     }
 }
 

@@ -2,6 +2,8 @@
 #include "node/driver/private/driver_private.h"
 #include "storage/log/disk_format.h"
 #include "storage/room/shortage.h"
+#include "tests/protocol/sim/acts/sim_compare.h"
+#include "tests/protocol/sim/acts/sim_leases.h"
 #include "tests/protocol/sim/sim_run.h"
 #include "wire/posix/min_max.h"
 
@@ -169,10 +171,10 @@ static void fill_options(struct sim_node *node, struct dgraft_driver_options *op
     options->core.election_timeout_ns = run->election_timeout_ns;
     options->core.heartbeat_interval_ns =
         run->election_timeout_ns / (run->options.seed % 2 == 0 ? 5 : 6); /* 6: some are skipped */
-    options->core.lease_drift_ppm = run->plan.leases ? 2 * run->plan.drift_ppm + 1 : 0;
     options->core.write_stall_ns = run->plan.write_stall_ns;
     options->core.lag_notice_entries = run->plan.lag_entries;
     sim_snapshots_options(node, options);
+    sim_leases_options(node, &options->core);
     sim_compare_options(node, options);
     sim_versions_options(node, options);
 }
@@ -411,23 +413,6 @@ static void check_sessions(struct sim_node *node, const struct dgraft_driver_sta
     }
 }
 
-/* I-LEASE: there is no moment at which two nodes believe that no other can be elected. */
-static void check_leases(struct sim_run *run)
-{
-    dgraft_node_id holder = 0;
-    for (uint32_t id = 1; id <= run->plan.nodes; id++) {
-        const struct sim_node *node = &run->nodes[id];
-        if (node->driver == NULL || clock_at(node, run->now_ns) >= node->lease_until_ns) {
-            continue;
-        }
-        run->counts.of[SIM_COUNT_LEASE]++;
-        if (holder != 0 && node->check == run->nodes[holder].check) {
-            sim_check_fail(&run->check, "I-LEASE: nodes %u and %u both hold a lease", holder, id);
-        }
-        holder = id;
-    }
-}
-
 /* Makes the next segment ready, and counts when there is no space for it. */
 static void prepare(struct sim_node *node)
 {
@@ -528,8 +513,7 @@ void sim_node_turn(struct sim_node *node)
     }
 
     dgraft_driver_status(node->driver, &status);
-    node->lease_until_ns = status.core.lease_until_ns;
-    check_leases(run);
+    sim_leases_turned(node, &status.core);
     const uint64_t shown[4] = {status.core.term, status.core.last.index, status.core.commit,
                                (uint64_t)status.core.role};
     sim_trace_event(&run->trace, node->id, SIM_EVENT_TURN, shown, sizeof shown);

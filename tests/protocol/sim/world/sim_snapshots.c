@@ -3,6 +3,7 @@
 #include "node/driver/private/driver_private.h"
 #include "node/state/machine_stream.h"
 #include "storage/log/disk_format.h"
+#include "tests/protocol/sim/acts/sim_compare.h"
 #include "tests/protocol/sim/sim_run.h"
 
 #define PART_PATH "data/" DGRAFT_SNAPSHOT_PART_FILE

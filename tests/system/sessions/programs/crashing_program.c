@@ -40,6 +40,7 @@ static int run_node(const char *directory, dgraft_index index)
 {
     const struct dgraft_node_options options = {
         .directory = directory,
+        .program = "raftd",
         .machine = {.context = &index, .apply = apply_entries, .version = 2}, /* as raftd */
         .sink = {.log = say_at_level},
         .election_timeout_ns = 50000000};

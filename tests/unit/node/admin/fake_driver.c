@@ -156,9 +156,9 @@ dgraft_index dgraft_driver_applied(const struct dgraft_driver *driver)
     return driver->status.core.applied;
 }
 
-bool dgraft_driver_has_diverged(const struct dgraft_driver *driver)
+bool dgraft_driver_distrusts_state(const struct dgraft_driver *driver)
 {
-    return driver->status.wrong_from != 0;
+    return driver->status.wrong_from != 0 || driver->status.comparison.disputed_by != 0;
 }
 
 uint64_t dgraft_driver_sessions_bytes(const struct dgraft_driver *driver)

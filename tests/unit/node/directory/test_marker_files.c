@@ -62,16 +62,16 @@ static const char *owner_of(const char *directory)
     return program.marked ? program.name : "(no mark)";
 }
 
-Test(marks, refuse_a_program_only_if_both_have_names_that_differ)
+Test(marks, refuse_a_program_with_another_name_or_none)
 {
     cr_assert_str_eq(owner_of("n1"), "(no mark)", "a format is for any program");
     cr_assert_eq(run_as("ledger"), DGRAFT_OK, "%s", why.text);
     cr_assert_eq(system("cp -r n1 before"), 0);
     cr_assert_eq(run_as("ledger 2"), DGRAFT_STATUS_FOREIGN);
     cr_assert_not_null(strstr(why.text, "\"ledger\""), "%s", why.text);
+    cr_assert_eq(run_as(NULL), DGRAFT_STATUS_FOREIGN);
+    cr_assert_eq(run_as(""), DGRAFT_STATUS_FOREIGN);
     cr_assert_eq(system("diff -r n1 before"), 0, "a refusal changes nothing");
-    cr_assert_eq(run_as(NULL), DGRAFT_OK, "%s", why.text);
-    cr_assert_eq(run_as(""), DGRAFT_OK, "%s", why.text);
     cr_assert_eq(run_as("ledger"), DGRAFT_OK, "%s", why.text);
     cr_assert_str_eq(owner_of("n1"), "ledger");
 }

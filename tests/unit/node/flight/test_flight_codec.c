@@ -131,6 +131,7 @@ static bool fill(struct dgraft_event *event, uint32_t kind, uint32_t type, struc
     case DGRAFT_EVENT_RELUCTANCE:
     case DGRAFT_EVENT_PEER_STARTED:
     case DGRAFT_EVENT_EARLY_COMMIT:
+    case DGRAFT_EVENT_PROMISES:
         return true;
     }
     return false;
@@ -225,7 +226,7 @@ Test(flight_codec, every_kind_of_event_and_message_survives)
         }
         kinds += found;
     }
-    cr_assert(kinds == 21, "%u", kinds);
+    cr_assert(kinds == 22, "%u", kinds);
     cr_assert(types == 17, "%u", types);
 }
 

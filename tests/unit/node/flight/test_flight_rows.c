@@ -96,6 +96,7 @@ static void check_kind_of_event(enum dgraft_event_kind kind)
         CASE(RELUCTANCE, reluctance)
         CASE(PEER_STARTED, peer_started)
         CASE(EARLY_COMMIT, early_commit)
+        CASE(PROMISES, promises)
 #undef CASE
     }
 }

@@ -241,9 +241,9 @@ static void submit_despite_divergence(struct stored_call *call, dgraft_node_id i
     struct dgraft_driver *driver = cluster.nodes[id].driver;
     dgraft_applier_check_loaded(&driver->applier);
     stored_submit(call, id, NULL, 5000);
-    if (atomic_exchange(&driver->base.health.diverged, false)) {
+    if (atomic_exchange(&driver->base.health.distrusts_state, false)) {
         rig_run(&cluster, 1);
-        atomic_store(&driver->base.health.diverged, driver->applier.checkpoints.diverged_from != 0);
+        atomic_store(&driver->base.health.distrusts_state, driver->applier.checkpoints.diverged_from != 0);
     }
 }
 

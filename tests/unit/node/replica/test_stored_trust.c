@@ -613,12 +613,12 @@ Test(stored_trust, without_a_digest_a_snapshot_from_before_the_wrong_result_is_s
     cr_assert_not(is_trusted_after_a_start(id));
 }
 
-Test(stored_trust, a_digest_that_is_added_can_confirm_a_state_whose_results_were_outvoted)
+Test(stored_trust, a_digest_that_is_added_does_not_confirm_a_state_whose_results_were_outvoted)
 {
     const dgraft_node_id id = outvote_by_results(false);
     members[id].program.digest = members[id % RIG_NODES + 1].program.digest;
     members[id].disk.count = 2;
     cr_assert_not(is_trusted_after_a_start(id));
     rig_run(&cluster, 5000);
-    cr_assert_eq(rig_status(&cluster, id).wrong_from, 0, "%s", members[id].log);
+    cr_assert_neq(rig_status(&cluster, id).wrong_from, 0, "%s", members[id].log);
 }

@@ -1,4 +1,5 @@
-/* Without a key, the libraries refuse addresses beyond loopback. tests/system/network/keys.sh watches the packets. */
+/* Without a key, a member opens no port, and nothing goes beyond loopback.
+ * tests/system/network/keys.sh watches the packets. */
 #include "tests/support/temp_directory.h"
 
 #include <criterion/criterion.h>
@@ -68,6 +69,24 @@ Test(without_key, a_lone_replica_has_no_socket_unless_it_is_told_to_listen)
         cr_assert_eq(count_sockets(), before + sockets);
         dgraft_replica_close(replica);
         options.listen = "127.0.0.1:0";
+        options.key_file = "key";
+        cr_assert(dgraft_replica_ensure_key("key", why, sizeof why), "%s", why);
+    }
+}
+
+Test(without_key, a_replica_opens_no_port_on_loopback_unless_the_environment_allows_it)
+{
+    const struct dgraft_replica_options options = {.directory = "member", .listen = "127.0.0.1:0", .apply = apply_nothing};
+    for (int has_directory = 0; has_directory < 2; has_directory++) {
+        cr_assert_null(dgraft_replica_open(&options, why, sizeof why));
+        cr_assert_not_null(strstr(why, "DGRAFT_WITHOUT_KEY=loopback"), "%s", why);
+        cr_assert_eq(access("member", F_OK) == 0, has_directory);
+
+        cr_assert_eq(setenv("DGRAFT_WITHOUT_KEY", "loopback", 1), 0);
+        struct dgraft_replica *replica = dgraft_replica_open(&options, why, sizeof why);
+        cr_assert_not_null(replica, "%s", why);
+        dgraft_replica_close(replica);
+        cr_assert_eq(setenv("DGRAFT_WITHOUT_KEY", "0", 1), 0);
     }
 }
 
@@ -79,6 +98,7 @@ Test(without_key, a_replica_is_refused_before_it_makes_its_directory)
     } rows[] = {{NULL, "0.0.0.0:7001"},
                 {"1=192.0.2.1:7001", NULL},
                 {"1=127.0.0.1:7001,2=127.0.0.1:7002", "udp+tcp://[::]:7001"}};
+    cr_assert_eq(setenv("DGRAFT_WITHOUT_KEY", "loopback", 1), 0);
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         const struct dgraft_replica_options options = {.directory = "member",
                                                        .members = rows[i].members,
@@ -98,6 +118,8 @@ Test(without_key, a_node_is_refused_unless_the_environment_allows_it)
     struct dgraft_node *node = NULL;
     struct dgraft_why cause;
     cr_assert_eq(dgraft_node_format("node", "one", 1, "1=127.0.0.1:1", &cause), DGRAFT_OK);
+    cr_assert_eq(dgraft_node_open(&options, &node, &cause), DGRAFT_STATUS_NO_KEY);
+    cr_assert_eq(setenv("DGRAFT_WITHOUT_KEY", "loopback", 1), 0);
     cr_assert_eq(dgraft_node_open(&options, &node, &cause), DGRAFT_STATUS_NO_KEY);
     expect_remedy(cause.text);
 

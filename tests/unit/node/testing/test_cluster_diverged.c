@@ -1,4 +1,4 @@
-/* A member that knows that its state is wrong gives no answer from it, with or without `digest`. */
+/* A member whose state is wrong or disputed gives no answer from it, with or without `digest`. */
 #include <criterion/criterion.h>
 #include <dgraft/test_cluster.h>
 #include <stdlib.h>
@@ -11,6 +11,8 @@ static struct dgraft_test *test;
 static struct dgraft_replica_result result;
 static unsigned *balances[DGRAFT_TEST_MEMBERS_MAX + 1];
 static bool has_digest;
+static bool digest_is_blind;
+static bool results_have_padding;
 static unsigned load_error;
 
 static size_t apply(void *state, const void *command, size_t size, void *bytes)
@@ -20,7 +22,8 @@ static size_t apply(void *state, const void *command, size_t size, void *bytes)
     *balance += 10;
     dgraft_replica_reply(balance, sizeof *balance);
     memcpy(bytes, balance, sizeof *balance);
-    return sizeof *balance;
+    memcpy((char *)bytes + sizeof *balance, (const void *)&balance, sizeof balance);
+    return sizeof *balance + (results_have_padding ? sizeof balance : 0);
 }
 
 static bool save(void *state, struct dgraft_replica_writer *writer)
@@ -40,7 +43,7 @@ static bool load(void *state, const void *bytes, size_t size)
 static uint64_t digest(void *state, unsigned version)
 {
     (void)version;
-    return *(unsigned *)state;
+    return *(unsigned *)state & (digest_is_blind ? ~FLIPPED_BIT : ~0u);
 }
 
 static const char *accept_any(void *state, const void *command, size_t size, unsigned version)
@@ -166,12 +169,129 @@ Test(diverged, member_answers_nothing_without_a_digest)
     expect_diverged_leader_to_yield();
 }
 
-Test(diverged, two_members_outvote_nobody)
+static void use_blind_digest(void)
+{
+    has_digest = digest_is_blind = true;
+}
+
+Test(diverged, member_answers_nothing_if_its_digest_misses_the_fault, .init = use_blind_digest)
+{
+    expect_diverged_leader_to_yield();
+}
+
+/* Saves a flipped bit that no result has shown yet. Returns the balance that member 3 answers with after a restart. */
+static unsigned restart_from_flawed_snapshot(void)
+{
+    open_cluster(3);
+    *balances[3] ^= FLIPPED_BIT;
+    cr_assert_eq(dgraft_replica_save(dgraft_test_replica(test, 3), &result, 0), DGRAFT_REPLICA_DONE);
+    dgraft_test_sleep(test, NOTICE_MS);
+    for (unsigned i = 0; i < 5; i++) {
+        cr_assert_eq(pay(1), DGRAFT_REPLICA_DONE);
+        dgraft_test_sleep(test, NOTICE_MS);
+    }
+
+    dgraft_test_stop(test, 3, DGRAFT_TEST_CLOSE);
+    dgraft_test_start(test, 3);
+    cr_assert(has_diverged(3));
+    dgraft_test_sleep(test, NOTICE_MS);
+    return read_balance(3, (struct dgraft_replica_call){.local = true});
+}
+
+Test(diverged, equal_digests_clear_no_member_that_results_have_outvoted, .init = use_blind_digest)
+{
+    cr_assert_eq(restart_from_flawed_snapshot(), 0);
+}
+
+static void expect_dispute(unsigned id)
+{
+    cr_assert_eq(read_balance(id, (struct dgraft_replica_call){.local = true}), 0);
+    cr_assert(has_diverged(id));
+    cr_assert_not_null(strstr(result.why, "start node 2"), "%s", result.why);
+}
+
+/* Member 2 is down. When it returns, the newest checkpoints are equal again. */
+static void expect_third_member_to_decide(void)
+{
+    open_cluster(3);
+    dgraft_test_stop(test, 2, DGRAFT_TEST_CLOSE);
+    flip_bit(3);
+    expect_dispute(1);
+    expect_dispute(3);
+    cr_assert_eq(read_balance(3, (struct dgraft_replica_call){.accept_suspect = true}), 20 + FLIPPED_BIT);
+    for (unsigned i = 0; i < 5; i++) {
+        cr_assert_eq(dgraft_replica_transfer(dgraft_test_replica(test, 1), 0, &result, 0), DGRAFT_REPLICA_DONE);
+        dgraft_test_sleep(test, NOTICE_MS);
+    }
+
+    dgraft_test_start(test, 2);
+    dgraft_test_sleep(test, 2 * NOTICE_MS);
+    cr_assert_eq(read_balance(1, (struct dgraft_replica_call){.local = false}), 20, "%s", result.why);
+    expect_no_answers(3, 20 + FLIPPED_BIT);
+}
+
+Test(diverged, members_that_differ_wait_for_the_third)
+{
+    has_digest = true;
+    expect_third_member_to_decide();
+}
+
+Test(diverged, members_that_differ_wait_for_the_third_without_a_digest)
+{
+    expect_third_member_to_decide();
+}
+
+Test(diverged, members_that_differ_wait_for_the_third_if_the_digest_misses_the_fault, .init = use_blind_digest)
+{
+    expect_third_member_to_decide();
+}
+
+Test(diverged, dispute_outlasts_the_sound_members_restart_and_ends_with_the_wrong_ones)
+{
+    open_cluster(3);
+    dgraft_test_stop(test, 2, DGRAFT_TEST_CLOSE);
+    flip_bit(3);
+    dgraft_test_stop(test, 1, DGRAFT_TEST_CLOSE);
+    dgraft_test_start(test, 1);
+    for (unsigned i = 0; i < 50; i++) {
+        cr_assert(has_diverged(3));
+        dgraft_test_sleep(test, 100);
+    }
+
+    dgraft_test_stop(test, 3, DGRAFT_TEST_CLOSE);
+    dgraft_test_start(test, 3);
+    dgraft_test_sleep(test, NOTICE_MS);
+    cr_assert_eq(pay(1), DGRAFT_REPLICA_DONE, "%s", result.why);
+    cr_assert_eq(read_balance(3, (struct dgraft_replica_call){.local = false}), 30);
+}
+
+Test(diverged, dispute_of_two_members_ends_when_one_is_removed)
 {
     open_cluster(2);
     flip_bit(2);
-    cr_assert_not(has_diverged(1) || has_diverged(2));
-    cr_assert_eq(pay(1), DGRAFT_REPLICA_DONE);
+    cr_assert(has_diverged(1) && has_diverged(2));
+    cr_assert_eq(dgraft_replica_remove_member(dgraft_test_replica(test, 1), 2, &result, 0), DGRAFT_REPLICA_DONE);
+    dgraft_test_sleep(test, NOTICE_MS);
+    cr_assert_eq(pay(1), DGRAFT_REPLICA_DONE, "%s", result.why);
+}
+
+Test(diverged, unset_bytes_in_all_results_stop_the_answers_and_are_named)
+{
+    results_have_padding = true;
+    open_cluster(3);
+    cr_assert_eq(pay(1), DGRAFT_REPLICA_NOT_DONE);
+    cr_assert_not_null(strstr(result.why, "unset bytes"), "%s", result.why);
+}
+
+Test(diverged, equal_digests_outweigh_results_that_all_differ)
+{
+    results_have_padding = has_digest = true;
+    open_cluster(3);
+    dgraft_test_stop(test, 2, DGRAFT_TEST_CLOSE);
+    for (unsigned i = 0; i < 2; i++) {
+        cr_assert_eq(pay(1), DGRAFT_REPLICA_DONE, "%s", result.why);
+        dgraft_test_sleep(test, NOTICE_MS);
+    }
 }
 
 static void pay_and_expect_no_result(void *id)

@@ -127,6 +127,12 @@ static void commit(void *state, const void *bookmark)
     memcpy(run.stores[service->id].bookmark, bookmark, DGRAFT_REPLICA_BOOKMARK_BYTES);
 }
 
+static bool is_empty(void *state)
+{
+    const struct account *account = state;
+    return account->fence == 0 && account->balance == 0;
+}
+
 static uint64_t digest(void *state, unsigned version)
 {
     const struct account *account = state;
@@ -149,6 +155,7 @@ static void start(struct dgraft_test *test, unsigned id, struct dgraft_replica_o
                                                .freeze = (run.variant & FREEZES) != 0 ? freeze : NULL};
     if ((run.variant & ON_DISK) != 0) {
         options->commit = commit;
+        options->is_empty = is_empty;
         options->bookmark = run.stores[id].bookmark;
     }
 }
