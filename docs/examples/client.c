@@ -1,6 +1,6 @@
 /* A client of raftd: it stores a value and reads it back, claims a key unless it exists, and lists the keys.
  *
- *     ./client 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 [KEY_FILE] */
+ *     ./client 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 cluster.key */
 #include <dgraft/kv.h>
 
 #include <stdio.h>

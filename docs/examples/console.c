@@ -1,5 +1,6 @@
 /* A replicated counter that you operate by typing. Start each member in a terminal of its own:
  *
+ *     raftctl key new cluster.key; export CONSOLE_KEY_FILE=cluster.key
  *     ./console 1 1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003        and likewise 2 and 3
  *
  *     count               adds one to the counter
@@ -8,9 +9,7 @@
  *     members             lists the members
  *     add ID HOST:PORT    adds a member
  *     remove ID           removes a member
- *     quit                closes this member
- *
- * Addresses beyond loopback need a key: CONSOLE_KEY_FILE in the environment names its file. */
+ *     quit                closes this member */
 #include <dgraft/replica.h>
 
 #include <stdio.h>

@@ -1,12 +1,13 @@
 /* A counter that three processes keep together. Start each in a terminal of its own:
  *
+ *     raftctl key new cluster.key; export COUNTER_KEY_FILE=cluster.key
  *     ./counter 1        ./counter 2        ./counter 3
  *
  * Once all three run, each of them adds one every second and prints the sum. End one with Ctrl-C or kill -9: the others
  * go on. Start it again, or end and start all three: the counter goes on from where it was. If the directory of one is
  * lost for good, start it once as `./counter 2 lost`, and the others send it the counter.
  *
- * In the environment, COUNTER_MEMBERS gives another list of members, and COUNTER_KEY_FILE names a key file. */
+ * In the environment, COUNTER_MEMBERS gives another list of members. */
 #include <dgraft/replica.h>
 
 #include <stdio.h>

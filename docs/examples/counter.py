@@ -3,7 +3,8 @@
     python3 counter.py 1        python3 counter.py 2        python3 counter.py 3
 
 Once all three run, each adds one every second and prints the sum. End one with Ctrl-C or kill -9: the others go on.
-Start it again, and it catches up. A second argument gives another list of members, and a third a key file."""
+Start it again, and it catches up. A second argument gives another list of members, and a third another key file than
+cluster.key, which the first start makes."""
 
 import sys
 import time
@@ -32,7 +33,7 @@ if len(sys.argv) < 2:
     sys.exit('usage: counter.py 1|2|3 [MEMBERS [KEY_FILE]]')
 member = int(sys.argv[1])
 members = sys.argv[2] if len(sys.argv) > 2 else MEMBERS
-key_file = sys.argv[3] if len(sys.argv) > 3 else None
+key_file = sys.argv[3] if len(sys.argv) > 3 else dgraft.ensure_key('cluster.key')
 with dgraft.Replica(Counter(), f'counter-{member}', members=members, id=member, key_file=key_file) as replica:
     while True:
         try:

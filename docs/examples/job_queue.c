@@ -1,7 +1,8 @@
 /* A queue of jobs with leases. job_queue_worker.c does the jobs, and any caller may add some.
  *
- *     ./job_queue DIRECTORY NUMBER 1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003 [KEY_FILE]
- *     raftctl submit 'add mail-17 write to Ada' --servers 127.0.0.1:7001
+ *     raftctl key new cluster.key
+ *     ./job_queue DIRECTORY NUMBER 1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003 cluster.key
+ *     raftctl submit 'add mail-17 write to Ada' --servers 127.0.0.1:7001 --key cluster.key
  *
  *     command   add ID TEXT      queues a job, unless one of the last 1,024 has this id
  *               finish ID        marks the job as finished

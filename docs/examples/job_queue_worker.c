@@ -1,6 +1,6 @@
 /* A worker of job_queue.c. It prints each job, and finishes it when you press Enter. Give each worker its own name.
  *
- *     ./job_queue_worker NAME LEASE_MS 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 [KEY_FILE]
+ *     ./job_queue_worker NAME LEASE_MS 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 cluster.key
  *
  * The lease is how long a dead worker keeps its job, such as 10000. It need not outlast an outage of the cluster. */
 #include <dgraft/caller.h>

@@ -1,5 +1,6 @@
 /* A service of locks that expire, on three processes. Start each in a terminal of its own, and type commands:
  *
+ *     raftctl key new cluster.key; export LOCKS_KEY_FILE=cluster.key
  *     ./locks 1        ./locks 2        ./locks 3
  *
  *     acquire NAME MS        takes a lock for MS milliseconds, and prints its fencing number
@@ -13,8 +14,7 @@
  * highest that it has seen. Then a holder that was paused beyond its lock's expiry does no harm.
  *
  * `./locks 1 old` is the program as it was in version 1, for trying an upgrade. `./locks --check [DIRECTORY]` tests the
- * program without a cluster. In the environment, LOCKS_MEMBERS gives another list of members, and LOCKS_KEY_FILE
- * names a key file. */
+ * program without a cluster. In the environment, LOCKS_MEMBERS gives another list of members. */
 #include <dgraft/replica.h>
 
 #include <inttypes.h>

@@ -48,7 +48,12 @@ int main(int argc, char **argv)
         (void)fprintf(stderr, "usage: node_counter DIRECTORY\n");
         return 2;
     }
-    const struct dgraft_node_options options = {.directory = argv[1], .machine.apply = apply};
+    struct dgraft_key key; /* a node with a port needs one; no peer or client shares this one, so it can be new */
+    if (dgraft_key_draw(&key) != DGRAFT_OK) {
+        (void)fprintf(stderr, "the system provides no random numbers\n");
+        return 1;
+    }
+    const struct dgraft_node_options options = {.directory = argv[1], .key = &key, .machine.apply = apply};
     enum dgraft_status status = dgraft_node_open(&options, &node, &why);
     if (status == DGRAFT_STATUS_NOT_FOUND &&
         dgraft_node_format(argv[1], "counter", 1, "1=127.0.0.1:7001", &why) == DGRAFT_OK) {

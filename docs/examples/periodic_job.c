@@ -1,6 +1,7 @@
 /* Runs a job every five seconds on one member, and never twice for a period.
  *
- *     ./periodic_job DIRECTORY NUMBER 1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003 [KEY_FILE]
+ *     raftctl key new cluster.key
+ *     ./periodic_job DIRECTORY NUMBER 1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003 cluster.key
  *
  * Being the leader is not enough, because a new leader cannot know whether the old one has just run the job. So a
  * member first claims the period by a command, and only the first claim is granted.

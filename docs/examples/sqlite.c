@@ -1,5 +1,6 @@
 /* Notes in an SQLite database that three processes keep together. Start each in a terminal of its own:
  *
+ *     raftctl key new cluster.key; export DGRAFT_KEY=cluster.key
  *     ./sqlite 1        ./sqlite 2        ./sqlite 3
  *
  * A line typed at any of them is stored in all three databases, sqlite-1.db to sqlite-3.db, which you may read with the
@@ -229,6 +230,7 @@ int main(int argc, char **argv)
     }
     const struct dgraft_replica_options options = {.directory = directory,
                                                    .members = "1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003",
+                                                   .key_file = getenv("DGRAFT_KEY"),
                                                    .id = id,
                                                    .directory_lost = lost,
                                                    .state = &notes,

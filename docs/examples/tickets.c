@@ -1,6 +1,7 @@
 /* A service that hands out ticket numbers, each of them once. tickets_client.c and tickets_watch.c call it.
  *
- *     ./tickets DIRECTORY NUMBER 1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003 [KEY_FILE] */
+ *     raftctl key new cluster.key
+ *     ./tickets DIRECTORY NUMBER 1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003 cluster.key */
 #include <dgraft/replica.h>
 
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* A client of tickets.c. `take` prints a new ticket number, and `count` how many were taken.
  *
- *     ./tickets_client take 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 [KEY_FILE] */
+ *     ./tickets_client take 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 cluster.key */
 #include <dgraft/caller.h>
 
 #include <stdio.h>

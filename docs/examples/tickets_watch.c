@@ -1,6 +1,6 @@
 /* Follows tickets.c, and adds a line to OUTPUT for each ticket: exactly once, whenever it or a member is killed.
  *
- *     ./tickets_watch OUTPUT PROGRESS 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 [KEY_FILE]
+ *     ./tickets_watch OUTPUT PROGRESS 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 cluster.key
  *
  * The file PROGRESS has the cursor, and the length that OUTPUT had there. A start truncates OUTPUT to that length. With
  * a database, write the cursor in the output's transaction instead. */

@@ -2,6 +2,7 @@
  * `own_loop`, every function here runs on the main thread, so nothing needs a lock. Start three servers, each with its
  * member number and a port for clients, and talk to any of them, for example with `nc 127.0.0.1 8002`:
  *
+ *     raftctl key new cluster.key; export DGRAFT_KEY=cluster.key
  *     ./uv_server 1 8001        ./uv_server 2 8002        ./uv_server 3 8003
  *
  * A request is one line of at most 32 bytes, including its end. A longer line ends the connection.
@@ -254,6 +255,7 @@ int main(int argc, char **argv)
     const struct dgraft_replica_options options = {
         .directory = directory,
         .members = "1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003",
+        .key_file = getenv("DGRAFT_KEY"),
         .id = (unsigned)id,
         .state = &sum,
         .apply = apply,
