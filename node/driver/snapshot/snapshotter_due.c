@@ -124,7 +124,8 @@ static bool await_followers(struct snapshotter *snapshotter, enum snapshot_reaso
     case WAS_REQUESTED: /* somebody waits, so the wait is limited */
         return !dgraft_followers_keep_waiting(snapshotter, &snapshotter->making.wanted_wait);
     case IS_ROUTINE:
-        return !dgraft_followers_need_snapshot(snapshotter);
+        return !dgraft_followers_need_snapshot(snapshotter) &&
+               !dgraft_quarantine_defers_routine(snapshotter->quarantine);
     case NEWEST_IS_DAMAGED: /* or suspect: it is of no use to them */
     case NO_REASON:
         break;

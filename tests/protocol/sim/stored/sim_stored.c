@@ -87,7 +87,7 @@ static bool is_trusted(const struct sim_stored_member *member)
     if (sim_stored_is_lost(member) && sim_stored_has_suspect_snapshot(member)) {
         return false;
     }
-    return member->status.wrong_from == 0;
+    return !sim_stored_distrusts(&member->status);
 }
 
 /* Returns the members from which a wrong leader withholds its snapshot, unless a trusted voter can take over. */
@@ -137,12 +137,16 @@ static const char *find_lack(const struct sim_stored_member *member, uint64_t si
     if (!status->healthy && !(status->health == DGRAFT_HEALTH_DIFFERS && world->errors > 0)) {
         return "is not healthy";
     }
-    const bool owes_answer = status->wrong_from == 0 && !is_rightly_disputed(member) && world->done_ns[member->id] <= since_ns;
+    const bool owes_answer =
+        status->wrong_from == 0 && !is_rightly_disputed(member) && world->done_ns[member->id] <= since_ns;
     if (member->versions[member->newest].data.count < applied || owes_answer) {
         return "has not done a command";
     }
 
-    const bool may_pause = world->plan.failed_saves != 0 || world->plan.has_map || status->keeps_snapshot;
+    /* A leader's routine snapshot waits for a follower that needs the last one, even if that is withheld. */
+    const bool awaits_follower = status->core.role == DGRAFT_ROLE_LEADER && find_stranded(world) != 0;
+    const bool may_pause =
+        world->plan.failed_saves != 0 || world->plan.has_map || status->keeps_snapshot || awaits_follower;
     return status->snapshot_failed && !may_pause ? "has not repeated its save" : NULL;
 }
 
@@ -236,7 +240,8 @@ static bool commits_with_full_members(struct sim_stored_world *world)
 
     other->map_bytes = 0;
     const uint64_t since_ns = world->now_ns + NS_PER_S;
-    while (world->done_ns[whole->id] < since_ns && !lacks_majority(world, whole) && !sim_stored_distrusts(&whole->status)) {
+    while (world->done_ns[whole->id] < since_ns && !lacks_majority(world, whole) &&
+           !sim_stored_distrusts(&whole->status)) {
         if (world->now_ns > since_ns + SIM_STORED_SETTLE_NS) {
             return sim_stored_fail(whole, "L-NEEDED", "does no command while member %u is full: %s", full->id,
                                    whole->status.unhealthy_why);
