@@ -182,6 +182,6 @@ class Caller(ServiceCase):
         printed: list[object] = []
         names: dict[str, Any] = {'print': lambda *values: printed.extend(values)}
         exec(blocks[0].partition('\nmembers = ')[0] + service, names)
-        self.serve(names['Service']())
+        self.serve(names['Service'](), key_file=dgraft.ensure_key('cluster.key'))
         exec(re.sub(r"'127\.0\.0\.1:[^']*'", f'{SERVER!r}, timeout={PATIENCE}', client), names)
         self.assertEqual(printed, [b'added', b'5'])

@@ -20,7 +20,7 @@ class Guide(Case):
     def test_a_member_without_a_key_is_told_how_to_make_one(self) -> None:
         state = mock.Mock(spec=['apply', 'save', 'load'])
         with self.assertRaisesRegex(dgraft.OpenError, r'dgraft\.ensure_key'):
-            dgraft.Replica(state, 'data', members=member_list(1), id=1)
+            dgraft.Replica(state, 'data', members=member_list(1), id=1).open()
 
     def test_a_key_is_made_once_and_only_for_its_owner(self) -> None:
         key = Path(dgraft.ensure_key(Path('cluster.key')))
