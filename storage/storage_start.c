@@ -260,13 +260,18 @@ static enum dgraft_status finish_install(struct dgraft_storage *storage, struct 
     }
 
     bool goes_on;
-    const enum dgraft_status status = goes_on_behind(storage, position, &goes_on, why);
+    enum dgraft_status status = goes_on_behind(storage, position, &goes_on, why);
     if (status != DGRAFT_OK) {
         return status;
     }
     if (goes_on) {
         log->commit = dgraft_max(log->commit, position.index);
         return raise_base(storage, position, why);
+    }
+
+    status = dgraft_storage_inherit_snapshot(storage, position) ? save(storage, storage->saves + 1, why) : DGRAFT_OK;
+    if (status != DGRAFT_OK) {
+        return status;
     }
 
     struct dgraft_plan restart = {.keep_term = position.term, .last = position};

@@ -1,5 +1,4 @@
-/* Restoring for a caller that cannot apply commands, and copies them into the new log instead. In the functions of
- * this header, a `skip` of 0 skips nothing. */
+/* The steps of a restore, also for a caller that cannot apply commands, and copies them into the new log instead. */
 #ifndef DGRAFT_NODE_RESTORE_FINISH_H
 #define DGRAFT_NODE_RESTORE_FINISH_H
 
@@ -8,7 +7,7 @@
 
 #include <dgraft/restore.h>
 
-#define RESTORE_SKIP_TEXT_BYTES 256u
+#define RESTORE_START_TEXT_BYTES 320u
 
 /* Why a suspect state is refused. The option that accepts it follows. */
 #define RESTORE_SUSPECT_TEXT "use another backup or another member's directory. To use this state anyway, "
@@ -37,8 +36,17 @@ static inline void dgraft_log_point_raise(struct dgraft_log_point *point, struct
     point->log_time_ns = dgraft_max(log_time_ns, point->log_time_ns);
 }
 
+/* Where a restored member begins. It may differ between the members of a cluster. */
+struct restore_start {
+    struct dgraft_position position; /* the last index that it inherits, and its first term */
+    dgraft_index now;                /* the index of its clock's time; 0: the clock is not set */
+    bool awaits_voters;              /* it is a learner, and leaves the skipping to them */
+};
+
 struct restore_log {
-    struct dgraft_log_point after; /* the snapshot, or else entry 1 of term 1 */
+    struct restore_start start;
+    /* The snapshot that entries follow, or else entry 1 of term 1. All zero: none follow, and it is at `start`. */
+    struct dgraft_log_point after;
     /* Gets the machine's context and a closed directory. Appends the entries, up to `continues` if that is set. If
      * they end before the skipped indexes do, the first start skips those (driver_skip.c). */
     enum dgraft_status (*finish)(void *context, const char *directory, struct dgraft_why *why);
@@ -56,28 +64,25 @@ void dgraft_restore_advise_point(const struct dgraft_stored_state *state, struct
 bool dgraft_restore_is_before_beginning(struct dgraft_fs *fs, const struct dgraft_stored_source *source,
                                         const struct dgraft_stored_state *state, struct dgraft_why *why);
 
-/* Returns where the snapshot is if no entries follow it. */
-struct dgraft_log_point dgraft_restore_beginning(const struct dgraft_restore *what);
+/* Returns the end of the old log, or else the initial membership. */
+struct dgraft_log_point dgraft_restore_end(const struct dgraft_restore *what);
 
-/* Returns the term that the members begin with. */
-dgraft_term dgraft_restore_term(const struct dgraft_restore *what);
+/* Returns where every member would begin without a clock. */
+struct dgraft_position dgraft_restore_fixed_start(const struct dgraft_restore *what);
 
-/* Returns how many indexes the `skip` of a public struct stands for. */
-static inline uint64_t dgraft_restore_skip_count(uint64_t skip)
-{
-    if (skip == 0) {
-        return DGRAFT_RESTORE_SKIP_DEFAULT;
-    }
-    return skip == DGRAFT_RESTORE_SKIP_NONE ? 0 : skip;
-}
+/* Reads the clock, and returns where this member begins. By default that is also after `used`, an entry of which only
+ * this member may know; {0,0}: none. */
+struct restore_start dgraft_restore_start(const struct node_system *system, const struct dgraft_restore *what,
+                                          struct dgraft_position used);
 
-/* Writes and returns what was skipped, and what the next restore needs. `option` comes directly before that number. */
-const char *dgraft_restore_describe_skip(const struct dgraft_restore *what, const char *option,
-                                         char text[RESTORE_SKIP_TEXT_BYTES]);
+/* Returns a sentence about it, usually in `text`. `option` comes directly before a number of indexes to skip. */
+const char *dgraft_restore_describe_start(const struct restore_start *start, const char *option,
+                                          char text[RESTORE_START_TEXT_BYTES]);
 
 /* As dgraft_restore, on this system. It takes `continues` as it is, and writes no text after OK. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_restore_on(const struct node_system *system,
-                                                     const struct dgraft_restore *what, struct dgraft_why *why);
+                                                     const struct dgraft_restore *what,
+                                                     const struct restore_start *start, struct dgraft_why *why);
 
 /* The same. If the machine cannot save, there is no snapshot. A fingerprint of 0 means none, whatever this
  * thread has loaded. If `log` is NULL, it only checks `what` and the directory, and does not call the machine. */

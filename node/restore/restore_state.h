@@ -4,11 +4,10 @@
 
 #include "restore_finish.h"
 
-/* Gives a directory that was just formatted its term and, if the machine can save, a snapshot at this point. */
+/* Gives a directory that was just formatted its term and, if the machine can save, its snapshot. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_restore_write_state(const struct node_system *system, const char *directory,
                                                               const struct dgraft_members *members,
                                                               const struct dgraft_restore *what,
-                                                              const struct dgraft_log_point *at,
-                                                              struct dgraft_why *why);
+                                                              const struct restore_log *log, struct dgraft_why *why);
 
 #endif

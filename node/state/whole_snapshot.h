@@ -18,14 +18,6 @@ dgraft_whole_snapshot_begin_log(struct dgraft_storage *storage, const struct dgr
                                 const struct dgraft_members *members, const struct sessions *sessions,
                                 struct dgraft_position position, struct dgraft_why *why);
 
-/* A program that cannot save skips the indexes of a restore with no-ops: one for so many. */
-#define SKIP_INDEXES_PER_NOOP 1000u
-
-static inline uint64_t skip_noop_count(dgraft_index log_end, dgraft_index skipped_end)
-{
-    return (skipped_end - log_end + SKIP_INDEXES_PER_NOOP - 1) / SKIP_INDEXES_PER_NOOP;
-}
-
 /* Makes one write durable. */
 DGRAFT_MUST_USE enum dgraft_status
 dgraft_write_at_once(struct dgraft_storage *storage, const struct dgraft_storage_write *write, struct dgraft_why *why);

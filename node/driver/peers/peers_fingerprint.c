@@ -72,6 +72,15 @@ static dgraft_index end_of_term(const struct peers *peers, dgraft_index first, d
 bool dgraft_peers_reach_own_entry(struct peers *peers)
 {
     struct admission_state *admission = &peers->admission;
+    if (admission->inherited != 0) {
+        if (peers->log->pending.restart != 0) {
+            return false; /* the storage has yet to judge whether the snapshot that arrived is inherited, too */
+        }
+        struct dgraft_found found;
+        dgraft_storage_found(peers->log->storage, &found);
+        admission->inherited = dgraft_max(found.inherited, admission->inherited);
+    }
+
     const dgraft_index last = dgraft_min(peers->base->commit, peers->log->durable);
     while (dgraft_peers_first_own_entry(peers) <= last) {
         if (admission->fingerprint != 0 || read_first_entry(peers, &admission->fingerprint) != FIRST_INHERITED) {

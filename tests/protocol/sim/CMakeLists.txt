@@ -21,7 +21,8 @@ add_library(simulator STATIC
     life/sim_callers.c life/sim_callers_balancer.c life/sim_callers_busy.c life/sim_callers_clients.c
     life/sim_callers_overload.c life/sim_callers_program.c life/sim_callers_queue.c
     life/sim_callers_recovery.c life/sim_callers_steady.c life/sim_callers_waiting.c
-    life/sim_life.c life/sim_life_backup.c life/sim_life_member.c life/sim_life_program.c life/sim_life_restore.c
+    life/sim_life.c life/sim_life_backup.c life/sim_life_fence.c life/sim_life_member.c life/sim_life_program.c
+    life/sim_life_restore.c
     life/sim_life_system.c life/sim_life_world.c
     stored/sim_stored.c stored/sim_stored_calls.c stored/sim_stored_check.c stored/sim_stored_faults.c
     stored/sim_stored_files.c stored/sim_stored_loop.c stored/sim_stored_member.c stored/sim_stored_open.c

@@ -612,7 +612,7 @@ Test(terms, that_no_election_made_are_ignored_whatever_says_them)
                                                      DGRAFT_MESSAGE_FETCH_ANSWER,
                                                      DGRAFT_MESSAGE_READ_REQUEST,
                                                      DGRAFT_MESSAGE_READ_ANSWER};
-    const dgraft_term most = 2 + (UINT64_C(1) << 40);
+    const dgraft_term most = 2 + (UINT64_C(1) << 43);
     struct rig rig;
     rig_open(&rig, &(struct rig_start){.self = 1, .voters = 3, .term = 2});
     for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {

@@ -18,16 +18,14 @@
 #include <stdlib.h>
 
 static const struct argp_option options[] = {
-    {"from", 'f', "PATH", 0,
-     "As `raftctl restore`, but the new cluster counts indexes from the beginning, which can change the state of a "
-     "program that uses them",
-     0},
+    {"from", 'f', "PATH", 0, "Begin with the state in these files: the same as `raftctl restore`", 0},
     {"accept-loss", OPTION_ACCEPT_LOSS, NULL, 0,
      "With --from: go on although PATH may lack confirmed writes: it is damaged, or neither a backup nor the only "
      "voter's directory",
      0},
     {"accept-suspect", OPTION_ACCEPT_SUSPECT, NULL, 0,
      "With --from: go on although the state in PATH may have diverged", 0},
+    {"skip", OPTION_SKIP, "N", 0, "With --from: as for `raftctl restore`", 0},
     {"join", 'j', "SERVERS", 0,
      "Instead of --cluster and --members: join the cluster of these servers, HOST:PORT,... At least one must run", 0},
     {"replace", 'r', "SERVERS", 0,
@@ -81,7 +79,6 @@ static enum dgraft_status format_initial_member(struct format_arguments *argumen
                                      .members = arguments->members_text,
                                      .node = node,
                                      .accept_loss = arguments->accept_loss,
-                                     .continues = arguments->continues,
                                      .skip = arguments->skip,
                                      .restored = restored};
     arguments->other_program = finding_note_owner(arguments->from.path);

@@ -4,8 +4,6 @@
 #include "tools/raftctl/common/commands.h"
 #include "tools/raftctl/input/input_files.h"
 
-#include <dgraft/restore.h>
-
 static const struct argp_option options[] = {
     {"from", 'f', "PATH", 0, "An archive, a backup, or the directory of a node. Use the same files for every member",
      0},
@@ -14,7 +12,8 @@ static const struct argp_option options[] = {
     {"accept-suspect", OPTION_ACCEPT_SUSPECT, NULL, 0, "Go on although the state in PATH or --backup may have diverged",
      0},
     {"skip", OPTION_SKIP, "N", 0,
-     "Leave N indexes and N/1000 terms unused, which the old cluster may have given out after PATH ends (1000000000)",
+     "Leave exactly N indexes and N/1000 terms unused after the end of PATH (default: begin at the number of "
+     "microseconds since 2026)",
      0},
     {0},
 };
@@ -40,7 +39,7 @@ const struct argp command_restore_argp = {
 
 int command_restore(int argc, char **argv)
 {
-    struct format_arguments arguments = {.continues = true, .skip = DGRAFT_RESTORE_SKIP_DEFAULT};
+    struct format_arguments arguments = {.is_restore = true};
     cli_parse(&command_restore_argp, argc, argv, &arguments);
     return format_run(argv[0], &arguments);
 }

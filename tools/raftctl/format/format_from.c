@@ -25,6 +25,7 @@ struct format_from_result {
     uint64_t keys;
     uint64_t bytes;
     struct dgraft_stored_state state;
+    struct restore_start start;
     bool complete;            /* no confirmed write can follow it */
     struct dgraft_why doubts; /* otherwise: why one may */
     struct format_damaged damaged;
@@ -172,8 +173,7 @@ static enum dgraft_status make(const struct format_from *what, struct kv *kv, ui
                                            .fingerprint = fingerprint_of(kv),
                                            .program = KV_PROGRAM,
                                            .version = result->state.version,
-                                           .continues = what->continues ? result->state.end
-                                                                        : (struct dgraft_log_point){{0, 0}, 0},
+                                           .continues = result->state.end,
                                            .skip = what->skip};
     struct kv_stats stats;
 
@@ -182,27 +182,33 @@ static enum dgraft_status make(const struct format_from *what, struct kv *kv, ui
     kv_stats(kv, &stats);
     result->keys = stats.keys;
     result->bytes = stats.bytes;
-    return dgraft_restore_on(dgraft_system_posix(), &restore, why);
+    result->start = dgraft_restore_start(dgraft_system_posix(), &restore, result->state.end.position);
+    return dgraft_restore_on(dgraft_system_posix(), &restore, &result->start, why);
 }
 
-void format_from_print_point(const struct format_from *what, const struct dgraft_stored_state *state)
+void format_from_print_point(const struct format_from *what, const struct dgraft_stored_state *state,
+                             const struct restore_start *start)
 {
+    char text[RESTORE_START_TEXT_BYTES];
     *what->restored = state->applied.index;
     if (input_has_rebuilt_header()) {
         (void)puts("  a segment's header is damaged, and the batches after it were read all the same");
     }
-    if (what->continues || point_given(&what->source) || state->summary.term == DGRAFT_ARCHIVE_TERM) {
-        point_print(stdout, input_fs(), &what->source, state, point_period_end_ns());
+
+    point_print(stdout, input_fs(), &what->source, state, point_period_end_ns());
+    if (!start->awaits_voters) {
+        (void)printf("  new entries    from index %" PRIu64 " on\n", start->position.index + 1);
     }
-    if (what->continues) {
-        const struct dgraft_restore made = {.continues = state->end, .skip = what->skip};
-        char text[RESTORE_SKIP_TEXT_BYTES];
-        (void)printf("  new entries    from index %" PRIu64 " on\n", state->end.position.index + what->skip + 1);
-        (void)printf("  %s\n", dgraft_restore_describe_skip(&made, "--skip ", text));
-    }
+    (void)printf("  %s\n", dgraft_restore_describe_start(start, "--skip ", text));
     (void)fflush(stdout);
     point_warn_of_restore(&what->source, state);
-    if (what->continues && state->summary.running) {
+    if (what->skip != 0 && what->skip != DGRAFT_RESTORE_SKIP_NONE && start->position.index < start->now) {
+        (void)fputs(
+            "warning: a cluster that was restored without --skip has had higher indexes than this one. If there "
+            "was one, restore again without --skip\n",
+            stderr);
+    }
+    if (state->summary.running) {
         (void)fprintf(stderr,
                       "warning: the %s is still running. If its log grows, "
                       "members that are restored later refuse this one; stop it first\n",
@@ -218,7 +224,7 @@ static void print_saved(const struct format_from *what, const struct format_from
         "%" PRIu64 " key%s, %" PRIu64 " byte%s, as of %s of the old cluster\n", result->keys, plural_s(result->keys),
         result->bytes, plural_s(result->bytes),
         point_text(result->state.applied.index, point_given(&what->source) ? result->state.log_time_ns : 0, text));
-    format_from_print_point(what, &result->state);
+    format_from_print_point(what, &result->state, &result->start);
     format_damaged_print(&result->damaged);
     if (result->damaged.intact > 0 && result->state.suspect.code != DGRAFT_OK) {
         (void)fprintf(stderr, "warning: %s\n", cli_escape_text(result->state.suspect.text, escaped, sizeof escaped));

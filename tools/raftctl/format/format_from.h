@@ -2,6 +2,8 @@
 #ifndef RAFTCTL_FORMAT_FROM_H
 #define RAFTCTL_FORMAT_FROM_H
 
+#include "node/restore/restore_finish.h"
+
 #include <dgraft/stored_state.h>
 #include <dgraft/why.h>
 
@@ -14,9 +16,8 @@ struct format_from {
     const char *cluster;
     const char *members;
     dgraft_node_id node;
-    bool accept_loss; /* accept a directory that lacks entries, or whose other voters may know later ones */
-    bool continues;   /* the indexes, terms and log time */
-    uint64_t skip;
+    bool accept_loss;       /* accept a directory that lacks entries, or whose other voters may know later ones */
+    uint64_t skip;          /* as in struct dgraft_restore */
     dgraft_index *restored; /* receives the last entry that is kept */
 };
 
@@ -25,7 +26,8 @@ struct format_from {
 enum dgraft_status format_from(const struct format_from *what, struct dgraft_why *why);
 
 /* Prints the last entry that was kept, and how the new log goes on. */
-void format_from_print_point(const struct format_from *what, const struct dgraft_stored_state *state);
+void format_from_print_point(const struct format_from *what, const struct dgraft_stored_state *state,
+                             const struct restore_start *start);
 
 /* Decides about a source that may lack confirmed writes, or have a diverged state. Returns OK, or says how to go on. */
 enum dgraft_status format_from_judge_doubts(const struct format_from *what, const struct dgraft_stored_state *state,

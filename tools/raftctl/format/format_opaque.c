@@ -5,8 +5,9 @@
 #include "format_opaque.h"
 
 #include "format_spool.h"
-#include "node/state/whole_snapshot.h"
+#include "node/state/skipped_indexes.h"
 #include "tools/common/cli/cli_escape.h"
+#include "tools/common/cli/cli_stub.h"
 #include "tools/common/point/point_report.h"
 #include "tools/raftctl/common/point_options.h"
 #include "tools/raftctl/input/input_files.h"
@@ -16,16 +17,6 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>
-
-/* Two nodes may hold the same state as different snapshots and commands. Directories made from those have different
- * logs, so they must belong to different clusters. */
-static uint64_t origin_of(const struct spool *spool, uint64_t origin)
-{
-    uint8_t bytes[17] = {[16] = spool->has_state ? 1 : 0};
-    dgraft_put_u64(bytes, origin);
-    dgraft_put_u64(bytes + 8, spool->entries);
-    return spool->has_state && spool->entries == 0 ? origin : dgraft_snapshot_digest(bytes, sizeof bytes) | 1;
-}
 
 static enum dgraft_status fill_spool(const struct format_from *what, const struct dgraft_state_machine *machine,
                                      struct dgraft_stored_state *state, struct dgraft_why *why)
@@ -45,9 +36,6 @@ static enum dgraft_status fill_spool(const struct format_from *what, const struc
     if (status != DGRAFT_OK) {
         return status;
     }
-    if (!what->continues) {
-        spool_version(spool, state->version, state->log_time_ns);
-    }
     if (spool->error != 0 || fseeko(spool->file, 0, SEEK_SET) != 0) {
         return dgraft_why_set(why, DGRAFT_STATUS_IO, "cannot write a temporary copy beside %.300s: %s", what->directory,
                               strerror(spool->error != 0 ? spool->error : errno));
@@ -63,17 +51,27 @@ static struct dgraft_log_point end_of_log(const struct format_from *what, const 
     const bool has_saved = state->summary.snapshot.index != 0;
     const bool spans_a_skip = end.position.index - state->applied.index >= DGRAFT_RESTORE_SKIP_DEFAULT;
     const bool drops_nothing = end.position.index == state->applied.index;
-    if (spans_a_skip || (what->skip != 0 && (has_saved || drops_nothing))) {
+    const bool skips = what->skip != DGRAFT_RESTORE_SKIP_NONE;
+    if (drops_nothing ? skips : has_saved || spans_a_skip) {
         end.position.index = state->applied.index + 1;
     }
     return end;
 }
 
+/* Files without a snapshot do not show whether their program can save. If it cannot, the term decides how many no-ops
+ * its members append, so no clock may have a share in it, not even that of an earlier restore. */
+static dgraft_term term_without_clock(struct dgraft_restore restore, dgraft_index applied)
+{
+    struct dgraft_position *end = &restore.continues.position;
+    end->index = restore.skip == 0 ? dgraft_min(end->index, applied + DGRAFT_RESTORE_SKIP_DEFAULT) : end->index;
+    return dgraft_restore_fixed_start(&restore).term;
+}
+
 static enum dgraft_status make_directory(const struct format_from *what, struct dgraft_state_machine machine,
-                                         const struct dgraft_stored_state *state, struct dgraft_why *why)
+                                         const struct dgraft_stored_state *state, struct restore_log *log,
+                                         struct dgraft_why *why)
 {
     struct spool *spool = machine.context;
-    struct restore_log log = {.after = {{1, 1}, 0}, .finish = spool_finish};
     struct dgraft_restore restore = {.directory = what->directory,
                                      .cluster = what->cluster,
                                      .members = what->members,
@@ -81,45 +79,40 @@ static enum dgraft_status make_directory(const struct format_from *what, struct 
                                      .machine = &machine,
                                      .origin = dgraft_restore_origin(&state->summary, &state->applied),
                                      .fingerprint = dgraft_restore_fingerprint(input_fs(), what->source.path, state),
+                                     .version = state->version,
+                                     .continues = state->end,
                                      .skip = what->skip};
-    if (!spool->has_state) {
-        machine.stream = NULL;
+    if (what->skip == 0 && strcmp(spool->program.name, CLI_STUB_PROGRAM) == 0) {
+        restore.skip = DGRAFT_RESTORE_SKIP_DEFAULT; /* as `dgraft-sqlite restore` does */
     }
-    if (!what->continues) {
-        restore.origin = origin_of(spool, restore.origin);
-        restore.version = dgraft_max32(spool->state_version, 1);
-        spool->end.position.index = spool->last;
-    } else if (spool->has_state && spool->commands == 0) { /* the snapshot stands for all no-ops after it */
-        restore.continues = state->end;
-        restore.version = state->version;
-        log.after = dgraft_restore_beginning(&restore);
-    } else {
-        restore.continues = state->end;
+
+    log->start = dgraft_restore_start(dgraft_system_posix(), &restore, state->end.position);
+    if (state->summary.snapshot.index == 0 && !spool->has_state) {
+        log->start.position.term = term_without_clock(restore, state->applied.index);
+    }
+    if (!spool->has_state || spool->commands > 0) { /* otherwise the snapshot stands for all no-ops after it */
         spool->end = end_of_log(what, state);
         restore.version = spool->observer.base_version;
-        if (spool->has_state) {
-            log.after = spool->observer.base;
-        }
+        log->after = spool->has_state ? spool->observer.base : (struct dgraft_log_point){{1, 1}, 0};
+        machine.stream = spool->has_state ? machine.stream : NULL;
     }
 
     /* A state that was loaded wrongly is saved with the right digest, which it can never have. */
     restore.digest =
         state->saved_version == restore.version && state->suspect.code == DGRAFT_OK ? state->saved_digest : 0;
-    return dgraft_restore_and_finish(dgraft_system_posix(), &restore, &log, why);
+    return dgraft_restore_and_finish(dgraft_system_posix(), &restore, log, why);
 }
 
-/* Files without a snapshot do not show whether their program can save. */
-static void print_skip_without_save(const struct format_from *what, const struct dgraft_stored_state *state,
-                                    dgraft_index log_end)
+static void print_skip_without_save(struct dgraft_position log_end, const struct restore_start *start)
 {
-    const dgraft_index end = log_end + skip_noop_count(log_end, state->end.position.index + what->skip);
+    const dgraft_index end = log_end.index + skip_noop_count(log_end, start->position);
     (void)printf("  if the program has no `save`, it continues after index %" PRIu64
-                 " instead, and such a restore needs --skip %" PRIu64 "\n",
-                 end, end * SKIP_INDEXES_PER_NOOP + DGRAFT_RESTORE_SKIP_DEFAULT);
+                 " instead. Once it has run, a restore from an earlier cluster's files then needs --skip %" PRIu64 "\n",
+                 end, end * INDEXES_PER_TERM + DGRAFT_RESTORE_SKIP_DEFAULT);
 }
 
 static void print_copied(const struct format_from *what, const struct spool *spool,
-                         const struct dgraft_stored_state *state, const char *doubts)
+                         const struct dgraft_stored_state *state, const struct restore_start *start, const char *doubts)
 {
     char escaped[2 * DGRAFT_WHY_BYTES];
     char text[POINT_TEXT_BYTES];
@@ -127,28 +120,20 @@ static void print_copied(const struct format_from *what, const struct spool *spo
                  " command%s, as of %s of the old cluster\n",
                  spool->state_bytes, plural_s(spool->state_bytes), spool->commands, plural_s(spool->commands),
                  point_text(state->applied.index, point_given(&what->source) ? state->log_time_ns : 0, text));
-    format_from_print_point(what, state);
-    if (what->skip != 0 && !spool->has_state && state->summary.snapshot.index == 0) {
-        print_skip_without_save(what, state, spool->end.position.index);
+    format_from_print_point(what, state, start);
+    if (what->skip != DGRAFT_RESTORE_SKIP_NONE && !start->awaits_voters && !spool->has_state &&
+        state->summary.snapshot.index == 0) {
+        print_skip_without_save(spool->end.position, start);
     }
     if (doubts != NULL) {
         (void)printf("  %s\n", cli_escape_text(doubts, escaped, sizeof escaped));
-    }
-
-    (void)fflush(stdout);
-    if (!what->continues) {
-        (void)fprintf(stderr, "warning: %suse `raftctl restore`\n",
-                      spool->commands == 0
-                          ? "the new cluster counts indexes and terms from the beginning, so a program that uses them "
-                            "gets lower numbers than its state holds. To continue them, "
-                          : "these commands get new indexes and terms, so a program that uses them "
-                            "may reach another state. To keep them, ");
     }
 }
 
 enum dgraft_status format_opaque(const struct format_from *what, struct dgraft_why *why)
 {
-    struct spool spool = {.continues = what->continues};
+    struct spool spool = {.file = NULL};
+    struct restore_log log = {.finish = spool_finish};
     struct dgraft_state_machine machine;
     struct dgraft_stored_state state = {.at_limit = false};
     struct dgraft_why doubts;
@@ -163,10 +148,10 @@ enum dgraft_status format_opaque(const struct format_from *what, struct dgraft_w
         status = format_from_judge_doubts(what, &state, &doubts, why);
     }
     if (status == DGRAFT_OK) {
-        status = make_directory(what, machine, &state, why);
+        status = make_directory(what, machine, &state, &log, why);
     }
     if (status == DGRAFT_OK) {
-        print_copied(what, &spool, &state, complete ? NULL : doubts.text);
+        print_copied(what, &spool, &state, &log.start, complete ? NULL : doubts.text);
     }
 
     (void)fclose(spool.file);

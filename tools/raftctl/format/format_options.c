@@ -5,6 +5,7 @@
 #include "tools/common/cli/cli_value.h"
 #include "tools/raftctl/common/point_options.h"
 
+#include <dgraft/restore.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -45,7 +46,7 @@ static void check(struct format_arguments *arguments, const struct argp_state *s
     if (arguments->directory == NULL) {
         argp_error(state, "which directory is to be made?");
     }
-    if (arguments->continues && arguments->from.path == NULL) {
+    if (arguments->is_restore && arguments->from.path == NULL) {
         argp_error(state, "--from PATH is missing: name a backup, or a node's directory");
     }
     if (arguments->node == 0) {
@@ -56,6 +57,9 @@ static void check(struct format_arguments *arguments, const struct argp_state *s
     }
     if (arguments->from.accept_suspect && arguments->from.path == NULL) {
         argp_error(state, "--accept-suspect is about the files that --from names");
+    }
+    if (arguments->skip != 0 && arguments->from.path == NULL) {
+        argp_error(state, "--skip is about the files that --from names");
     }
     if (point_given(&arguments->from) && arguments->from.path == NULL) {
         argp_error(state, "--to and --backup are about the files that --from names");
@@ -111,6 +115,7 @@ error_t format_parse(int key, char *argument, struct argp_state *state)
     switch (key) {
     case OPTION_SKIP:
         arguments->skip = cli_value_number(state, "--skip", argument, 0, UINT64_C(1000000000000000));
+        arguments->skip = arguments->skip != 0 ? arguments->skip : DGRAFT_RESTORE_SKIP_NONE;
         return 0;
     case 'f':
         arguments->from.path = argument;
@@ -140,7 +145,7 @@ error_t format_parse(int key, char *argument, struct argp_state *state)
     case ARGP_KEY_ARG:
         if (arguments->directory != NULL) {
             argp_error(state, "one directory at a time: %s",
-                       arguments->continues ? "name the source with --from" : "each node has its own");
+                       arguments->is_restore ? "name the source with --from" : "each node has its own");
         }
         arguments->directory = argument;
         return 0;

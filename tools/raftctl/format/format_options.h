@@ -15,7 +15,7 @@ struct format_arguments {
     bool other_program; /* the directory is not for raftd */
     const char *join;   /* servers of the cluster to join; NULL: a new cluster */
     bool replace;       /* the node is a member whose disk is lost */
-    bool continues;     /* the command is `restore` */
+    bool is_restore;    /* the command is `restore` */
     uint64_t skip;
     uint64_t node;
     struct dgraft_members members;

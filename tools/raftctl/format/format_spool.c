@@ -32,10 +32,9 @@ static void spool_entry(struct spool *spool, enum dgraft_entry_kind kind, const 
 {
     struct dgraft_record record;
     memset(&record, 0, sizeof record);
-    spool->entries++;
-    spool->last = spool->continues ? entry->position.index : spool->last + 1;
+    spool->last = entry->position.index;
     record.entry.index = spool->last;
-    record.entry.term = spool->continues ? entry->position.term : 1;
+    record.entry.term = entry->position.term;
     record.entry.kind = kind;
     record.entry.payload_bytes = entry->payload_bytes;
     record.entry.checksum = dgraft_crc32c(0, entry->payload, entry->payload_bytes);
@@ -56,23 +55,13 @@ static void spool_upgrade(struct spool *spool, uint32_t version, struct dgraft_a
     spool_entry(spool, DGRAFT_ENTRY_SESSION, &entry);
 }
 
-void spool_version(struct spool *spool, uint32_t version, uint64_t log_time_ns)
-{
-    if (spool->has_state && spool->entries == 0) {
-        spool->state_version = version;
-    } else if (version > 1 && version > spool->version) {
-        spool_upgrade(spool, version, (struct dgraft_applied){.log_time_ns = log_time_ns});
-    }
-    spool->version = version;
-}
-
-/* In a continued log, members, sessions and commands that had no effect become no-ops. */
+/* Members, sessions and commands that had no effect become no-ops. */
 static void spool_other_entry(void *context, const struct dgraft_record *record, uint32_t version)
 {
     struct spool *spool = context;
     struct dgraft_applied entry = {.position = {record->entry.index, record->entry.term},
                                    .log_time_ns = record->log_time_ns};
-    if (!spool->continues || entry.position.index <= spool->last) {
+    if (entry.position.index <= spool->last) {
         return;
     }
     if (version > spool->observer.base_version && version > spool->version) {
@@ -89,9 +78,6 @@ static void spool_commands(void *context, const struct dgraft_applied *entries, 
 {
     struct spool *spool = context;
     for (size_t i = 0; i < count; i++) {
-        if (!spool->continues) {
-            spool_version(spool, entries[i].version, entries[i].log_time_ns);
-        }
         spool_entry(spool, DGRAFT_ENTRY_COMMAND, &entries[i]);
         spool->commands++;
     }
@@ -104,7 +90,6 @@ static void *load_begin(void *context, uint64_t size)
     spool->has_state = true;
     spool->state_bytes = size;
     spool->commands = 0;
-    spool->entries = 0;
     spool->last = 1;
     spool->version = 0;
     return fseeko(spool->file, 0, SEEK_SET) == 0 ? spool : NULL;

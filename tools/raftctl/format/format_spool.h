@@ -1,5 +1,5 @@
 /* A state machine that only copies what it gets to a temporary file: a snapshot's state, then the entries after it. It
- * saves that state, and appends those entries to a new log. */
+ * saves that state, and appends those entries to a new log, with their indexes and terms. */
 #ifndef RAFTCTL_FORMAT_SPOOL_H
 #define RAFTCTL_FORMAT_SPOOL_H
 
@@ -15,12 +15,9 @@ struct spool {
     uint64_t state_bytes;
     uint64_t saved_bytes; /* of the state: already in the new snapshot */
     uint64_t commands;
-    uint64_t entries;       /* in the file */
-    uint32_t state_version; /* of the commands: in the new snapshot */
-    uint32_t version;       /* the same after the last entry */
+    uint32_t version; /* of the commands, after the last entry */
     struct dgraft_program program;
     struct load_observer observer;
-    bool continues;              /* entries keep their index and term, and no-ops take the place of all others */
     dgraft_index last;           /* of the newest entry in the file */
     struct dgraft_log_point end; /* no-ops follow up to here */
 };
@@ -28,9 +25,6 @@ struct spool {
 /* Opens a file without a name, if possible beside the new directory: /tmp may be too small for the state. Sets up the
  * machine and the observer. Returns false and errno on failure. */
 bool spool_open(struct spool *spool, const char *directory, struct dgraft_state_machine *machine);
-
-/* Raises the version for what follows, in a log that is not continued. */
-void spool_version(struct spool *spool, uint32_t version, uint64_t log_time_ns);
 
 /* Adds the entries, and the mark of the program. For struct restore_log. */
 enum dgraft_status spool_finish(void *context, const char *directory, struct dgraft_why *why);

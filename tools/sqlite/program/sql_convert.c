@@ -88,8 +88,12 @@ static bool run_restore(struct conversion *job, const struct dgraft_replica_sour
     options.commit = NULL; /* the file is temporary, and a checkpoint of it would stay behind */
     options.is_empty = NULL;
 
+    /* SQLite shows programs no index, so its members need no clock, and all begin with the same snapshot. */
+    struct dgraft_replica_source fixed = *source;
+    fixed.skip = source->skip != 0 ? source->skip : DGRAFT_RESTORE_SKIP_DEFAULT;
+
     struct dgraft_why cause;
-    const bool done = dgraft_restore_replica(&options, source, dgraft_system_posix(), &job->loaded, &cause);
+    const bool done = dgraft_restore_replica(&options, &fixed, dgraft_system_posix(), &job->loaded, &cause);
     sql_explain(job->why, "%s", done ? "" : cause.text);
     return done;
 }

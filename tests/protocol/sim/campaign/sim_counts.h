@@ -236,6 +236,9 @@
     X(LIFE_BACKUP_READ, "backups that were read from a replica's disk")                                                \
     X(LIFE_BACKUP_STREAMED, "backups that were read from its memory")                                                  \
     X(LIFE_FROM_BACKUP, "restores from a backup")                                                                      \
+    X(LIFE_FROM_OLDER, "restores from an earlier cluster's backup")                                                    \
+    X(LIFE_WRONG_CLOCK, "members that were restored with a wrong clock")                                               \
+    X(LIFE_LEARNER, "members that were restored as learners")                                                          \
     X(LIFE_FROM_SURVIVOR, "restores from a directory")                                                                 \
     X(LIFE_TO_POINT, "restores to a point in its log")                                                                 \
     X(LIFE_FROM_STATE, "restores from a state")                                                                        \

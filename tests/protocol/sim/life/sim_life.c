@@ -8,11 +8,11 @@
 
 #include <stdlib.h>
 
-#define BEGIN_NS   (1000 * NS_PER_S) /* the same with and without the other acts */
-#define POLL_NS    (50 * NS_PER_MS)
-#define SETTLE_NS  (15 * NS_PER_S)
-#define DATE_NS    (1800000000 * NS_PER_S) /* in 2027 */
-#define CLOCK_SEED UINT64_C(0x636c6f636b736574)
+#define BEGIN_NS     (1000 * NS_PER_S) /* the same with and without the other acts */
+#define POLL_NS      (50 * NS_PER_MS)
+#define SETTLE_NS    (15 * NS_PER_S)
+#define RESTORES_MAX 4u
+#define CLOCK_SEED   UINT64_C(0x636c6f636b736574)
 
 static void draw_plan(struct sim_life_plan *plan, struct sim_random *random)
 {
@@ -87,7 +87,9 @@ static const char *find_lack(const struct sim_life_member *member, uint32_t comm
     if (!status.healthy) {
         return "is not healthy";
     }
-    if (members->voters != dgraft_node_set_of(world->size + 1) - 1 || members->outgoing != 0 || world->adding != 0) {
+    const dgraft_node_set learners = world->learner != 0 ? dgraft_node_set_of(world->learner) : 0;
+    if ((members->voters ^ learners) != dgraft_node_set_of(world->size + 1) - 1 || members->outgoing != 0 ||
+        world->adding != 0) {
         return "does not count all members as voters";
     }
     if (member->state.data.count < commands) {
@@ -234,6 +236,9 @@ static bool lives(struct sim_life_world *world)
     if (holds && sim_random_chance(world->random, SIM_PERCENT(30))) {
         holds = grows(world) && sim_life_survives_its_loss(world);
     }
+    while (holds && world->restores < RESTORES_MAX && sim_random_chance(world->random, SIM_PERCENT(35))) {
+        holds = sim_life_survives_its_loss(world);
+    }
     return holds;
 }
 
@@ -252,7 +257,7 @@ bool sim_life_run(struct sim_run *run, struct sim_random *random, struct sim_cal
     draw_plan(&world->plan, world->random);
     world->clock_random.state = run->options.seed ^ CLOCK_SEED;
     if (world->plan.keeps_log && callers == NULL && sim_random_chance(&world->clock_random, SIM_PERCENT(50))) {
-        world->plan.date_ns = DATE_NS;
+        world->plan.date_ns = SIM_LIFE_DATE_NS;
     }
 
     const bool holds = sim_life_world_open(world) && story(world);

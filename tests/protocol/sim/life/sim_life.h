@@ -11,13 +11,15 @@
  *   sim_life_program.c  the program, and its commands
  *   sim_life_backup.c   backups, by a call and over the network
  *   sim_life_restore.c  restores, and what they must give
+ *   sim_life_fence.c    the clocks during a restore, and the indexes that must follow it
  *
  *   I-ONE      All members belong to one cluster. One that has lost its directory starts only with `directory_lost`.
  *   I-ONCE     All states have the same commands in the same order, and each at most once. One that is DONE is among them.
  *   I-DATA     Every state that gets a command has the data from before the first start.
  *   I-BACKUP   A backup has a prefix of the committed commands, with all that were DONE before it began.
  *   I-RESTORE  A restore from a directory gives the commands of its whole log up to the chosen point, committed or not.
- *   I-FENCE    A restored cluster's indexes and terms exceed all that were applied before, unless nothing is skipped.
+ *   I-FENCE    A restored cluster's indexes and terms exceed all that were applied before, unless nothing is skipped. If
+ *              a clock is wrong by more than the time between two restores, they exceed those of its source's cluster.
  *   I-HISTORY  A member removes kept segments only for lack of space, even if its clock starts at 1970: no run lasts as
  *              long as it is to keep them.
  *   L-OPEN     A start or a restore fails only for a fault that it has met, or for a point that the files do not reach.
@@ -33,8 +35,9 @@
 #define SIM_LIFE_COMMANDS_MAX 4000u
 #define SIM_LIFE_HOLDERS      8u
 #define SIM_LIFE_PADDING_MAX  6000u
-#define SIM_LIFE_BACKUP_BYTES 65536u /* at most */
-#define SIM_LIFE_TEXT_BYTES   128u   /* for an address, a directory or a list of members */
+#define SIM_LIFE_BACKUP_BYTES 65536u                  /* at most */
+#define SIM_LIFE_DATE_NS      (1800000000 * NS_PER_S) /* in 2027 */
+#define SIM_LIFE_TEXT_BYTES   128u                    /* for an address, a directory or a list of members */
 
 /* The state. `save` writes it without the unused numbers. */
 struct sim_life_data {
@@ -99,6 +102,7 @@ struct sim_life_member {
     uint64_t disk_bytes;                                        /* UINT64_MAX: no limit */
     uint32_t listed; /* its list has the members up to this one; 0: it is not to run */
     uint64_t clock_ahead_ns;
+    uint64_t restore_wall_ns; /* what its clock shows while it is restored; 0: it is not set */
     bool has_lost_disk;
     bool has_unset_clock; /* its time of day is in 1970 */
     bool had_disk_limit;  /* at some time since its process began */
@@ -148,11 +152,14 @@ struct sim_life_world {
     uint32_t size;                                            /* members that are to run */
     uint32_t restores;
     char directory[SIM_LIFE_TEXT_BYTES];
-    uint64_t cluster;      /* 0: no member has opened yet */
-    dgraft_node_id adding; /* the member that the operator is adding; 0: none */
+    uint64_t cluster;       /* 0: no member has opened yet */
+    dgraft_node_id adding;  /* the member that the operator is adding; 0: none */
+    dgraft_node_id learner; /* the member that was restored as a learner; 0: none */
 
-    struct dgraft_position highest; /* the highest index and term of a command that was applied */
-    struct dgraft_position fence;   /* the same before the last restore; all zero: that may use them again */
+    struct dgraft_position highest;        /* the highest index and term of a command that this cluster has applied */
+    struct dgraft_position highest_before; /* the same of all earlier clusters */
+    struct dgraft_position fence;          /* this cluster must be beyond it */
+    uint64_t restore_wall_ns;              /* the latest time by which a cluster may have chosen its first index */
 
     uint32_t submitted;
     struct sim_life_history history;            /* the committed commands, as far as a member has applied them */
@@ -160,6 +167,8 @@ struct sim_life_world {
     uint32_t done;                              /* the last place whose command was DONE */
     uint32_t failed;                            /* calls that were not DONE */
     struct sim_life_backup backup;              /* the newest of this cluster */
+    struct sim_life_backup older_backup;        /* one of an earlier cluster */
+    struct sim_life_history older_history;      /* of that cluster */
     struct sim_life_fetch fetch;
     struct sim_callers *callers; /* NULL except in the act "callers" (sim_callers.h) */
     struct sim_archive *archive; /* the same, for "archive" (sim_archive.h) */
@@ -188,6 +197,12 @@ static inline bool sim_life_is_dead(const struct sim_life_member *member)
 static inline uint64_t sim_life_wall_ns(const struct sim_life_member *member, uint64_t now_ns)
 {
     return member->has_unset_clock ? now_ns : member->world->plan.date_ns + member->clock_ahead_ns + now_ns;
+}
+
+/* The other acts that use this world follow one history, and count every member as a voter. */
+static inline bool sim_life_is_plain(const struct sim_life_world *world)
+{
+    return world->callers == NULL && world->archive == NULL && world->feed == NULL && world->timers == NULL;
 }
 
 /* sim_life.c. These return false after a finding. */
@@ -256,5 +271,12 @@ void sim_life_take_answers(struct sim_life_world *world);
 /* sim_life_restore.c */
 /* Gives `size` members new directories, from what is left of a cluster that is down. Returns false after a finding. */
 bool sim_life_restore(struct sim_life_world *world, uint32_t size);
+
+/* sim_life_fence.c */
+void sim_life_draw_restore_clocks(struct sim_life_world *world, uint32_t size);
+/* Which cluster's indexes the source of a restore shows. */
+enum sim_life_skip { SIM_LIFE_SKIPS_NOTHING, SIM_LIFE_SKIPS_FROM_LAST, SIM_LIFE_SKIPS_FROM_OLDER };
+/* Sets the fence for so many members that were just restored. */
+void sim_life_set_fence(struct sim_life_world *world, uint32_t size, enum sim_life_skip skip);
 
 #endif

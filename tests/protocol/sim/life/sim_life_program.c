@@ -182,7 +182,8 @@ struct dgraft_replica_options sim_life_program(struct sim_life_member *member, c
     for (dgraft_node_id id = 1; id <= member->listed; id++) {
         char address[SIM_LIFE_TEXT_BYTES];
         sim_host_address(id, address);
-        used += snprintf(list + used, SIM_LIFE_TEXT_BYTES - (size_t)used, "%s%u=%.20s", id > 1 ? "," : "", id, address);
+        used += snprintf(list + used, SIM_LIFE_TEXT_BYTES - (size_t)used, "%s%u=%.20s%s", id > 1 ? "," : "", id,
+                         address, id == member->world->learner ? "/learner" : "");
     }
 
     if (plan->is_stored) {

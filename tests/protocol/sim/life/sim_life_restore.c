@@ -18,6 +18,8 @@ struct restoring {
     struct sim_life_state state; /* the same, for `from_state` */
     char old_directory[SIM_LIFE_TEXT_BYTES];
     struct dgraft_replica_source source;
+    const struct sim_life_backup *backup; /* that each member is given */
+    enum sim_life_skip skip;
     enum sim_count kind;
     bool may_refuse;
     bool is_restored;
@@ -116,14 +118,31 @@ static void choose_point(struct restoring *restoring)
     }
 }
 
+static bool has_bookmark_of(const struct sim_life_state *state, uint64_t cluster)
+{
+    struct dgraft_bookmark bookmark;
+    return dgraft_replica_bookmark_decode(state->bookmark, &bookmark) && bookmark.cluster == cluster;
+}
+
 static bool choose_source(struct restoring *restoring, const struct sim_life_member *survivor, uint64_t kind)
 {
     struct sim_life_world *world = restoring->world;
     restoring->expected = world->history;
     restoring->may_refuse = false;
     restoring->source = (struct dgraft_replica_source){.skip = 0};
-    if (!sim_random_chance(world->random, SIM_PERCENT(70))) {
+    restoring->backup = &world->backup;
+    restoring->skip = SIM_LIFE_SKIPS_FROM_LAST;
+    if (!sim_random_chance(world->random, SIM_PERCENT(80))) {
         restoring->source.skip = DGRAFT_REPLICA_SKIP_NONE;
+    }
+    if (kind % 2 == 1 && world->older_backup.size > 0) {
+        restoring->kind = SIM_COUNT_LIFE_FROM_OLDER;
+        restoring->backup = &world->older_backup;
+        restoring->skip = SIM_LIFE_SKIPS_FROM_OLDER;
+        restoring->source.path = BACKUP_PATH;
+        restoring->expected = world->older_history;
+        restoring->expected.count = sim_life_count_of(world->older_backup.bytes + world->older_backup.size);
+        return true;
     }
     if (kind < 3 && world->backup.size > 0) {
         restoring->kind = SIM_COUNT_LIFE_FROM_BACKUP;
@@ -136,9 +155,8 @@ static bool choose_source(struct restoring *restoring, const struct sim_life_mem
         restoring->kind = SIM_COUNT_LIFE_FROM_STATE;
         restoring->source.from_state = true;
         restoring->source.version = world->archive != NULL ? world->archive->version : 0;
-        if (restoring->source.skip == 0 &&
-            world->highest.index > DGRAFT_RESTORE_SKIP_DEFAULT) { /* as its refusal says */
-            restoring->source.skip = world->highest.index + DGRAFT_RESTORE_SKIP_DEFAULT;
+        if (!has_bookmark_of(&restoring->state, world->cluster)) {
+            restoring->skip = SIM_LIFE_SKIPS_FROM_OLDER;
         }
         restoring->expected.count = restoring->state.data.count;
         return true;
@@ -177,7 +195,7 @@ static bool prepare_member(struct restoring *restoring, struct sim_life_member *
     if (restoring->source.from_state) {
         member->committed = member->synced = restoring->state;
     }
-    return put_backup(member->disk, &restoring->world->backup) ||
+    return put_backup(member->disk, restoring->backup) ||
            sim_life_fail(member, "L-OPEN", "has a disk that takes no backup");
 }
 
@@ -277,6 +295,11 @@ static bool restore_members(struct restoring *restoring, uint32_t size)
 
 static void begin_history(struct sim_life_world *world, const struct sim_life_history *restored)
 {
+    if (world->backup.size > 0 && world->older_backup.size == 0 && sim_life_is_plain(world)) {
+        world->older_backup = world->backup;
+        world->older_history = world->history;
+    }
+
     memset(world->places, 0, sizeof world->places);
     world->history.count = restored->count;
     for (uint32_t i = 0; i < restored->count; i++) {
@@ -323,15 +346,18 @@ bool sim_life_restore(struct sim_life_world *world, uint32_t size)
         restoring->state = survivor->committed;
         memcpy(restoring->old_directory, world->directory, sizeof world->directory);
         (void)snprintf(world->directory, sizeof world->directory, "restored%u", ++world->restores);
+        world->learner =
+            size > 1 && sim_life_is_plain(world) && sim_random_chance(world->random, SIM_PERCENT(25)) ? size : 0;
+        sim_life_draw_restore_clocks(world, size);
         is_restored = restore_cluster(restoring, size);
     }
     if (is_restored) {
         sim_life_note(&world->members[1], restoring->kind);
         begin_history(world, &restoring->expected);
-        if (restoring->source.skip == DGRAFT_REPLICA_SKIP_NONE) {
-            world->highest = (struct dgraft_position){0, 0};
+        sim_life_set_fence(world, size, restoring->source.skip == 0 ? restoring->skip : SIM_LIFE_SKIPS_NOTHING);
+        if (world->learner != 0) {
+            sim_life_note(&world->members[size], SIM_COUNT_LIFE_LEARNER);
         }
-        world->fence = world->highest;
         world->size = size;
     }
     dgraft_sim_disk_close(disk);

@@ -7,7 +7,8 @@
 
 static uint64_t read_wall_clock(void *context)
 {
-    return sim_life_wall_ns(context, sim_host_clock_ns(context));
+    const struct sim_life_member *member = context;
+    return member->is_restoring ? member->restore_wall_ns : sim_life_wall_ns(member, sim_host_clock_ns(context));
 }
 
 static int remove_directory(void *context, const char *path)

@@ -314,8 +314,8 @@ Test(versions, stay_in_a_restored_cluster)
     struct node_system system = *dgraft_system_posix();
     system.fs = memory_fs_seam(cluster.nodes[1].disk);
     const struct dgraft_restore what = {.machine = &cluster.nodes[1].options.machine};
-    const struct dgraft_log_point at = dgraft_restore_beginning(&what);
-    cr_assert_eq(dgraft_restore_write_state(&system, "node", &members, &what, &at, &why), DGRAFT_OK, "%s", why.text);
+    const struct restore_log log = {.start.position = dgraft_restore_fixed_start(&what)};
+    cr_assert_eq(dgraft_restore_write_state(&system, "node", &members, &what, &log, &why), DGRAFT_OK, "%s", why.text);
 
     set_first_version(2);
     rig_start_all(&cluster);
