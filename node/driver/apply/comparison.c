@@ -245,21 +245,35 @@ static void update_minority(struct comparison *comparison, const struct checkpoi
     }
 }
 
-/* A majority has this node's value, and the members in `outvoted` have another. An equal digest covers all earlier
+/* A member that has restarted during a dispute has forgotten its results, but may have kept the state that gave them.
+ * Only this node can still name it. */
+static void name_forgetful(struct comparison *comparison, dgraft_node_set members)
+{
+    const struct dispute *dispute = &comparison->disputes[ASPECT_RESULTS];
+    struct dgraft_difference *difference = &comparison->differences[ASPECT_RESULTS];
+    if (members != 0 && difference->members == 0) {
+        *difference = (struct dgraft_difference){.first = dispute->first, .last = dispute->own.last};
+    }
+    difference->members |= members;
+    difference->minority |= members;
+}
+
+/* A majority has this node's value, as `own` shows. An equal digest covers all earlier
  * entries, but equal results cover only their own period. */
-static void note_confirmed(struct comparison *comparison, const struct checkpoint_query *query,
-                           dgraft_node_set outvoted)
+static void note_confirmed(struct comparison *comparison, const struct checkpoint_query *query, struct answers own)
 {
     const dgraft_index last = query->own->last;
     struct dispute *dispute = &comparison->disputes[query->aspect];
     if (query->aspect == ASPECT_STATES) {
         comparison->confirmed = dgraft_max(last, comparison->confirmed);
+    } else if (last == dispute->own.last) {
+        name_forgetful(comparison, dispute->with & ~own.all);
     }
 
     if (last == dispute->own.last || (query->aspect == ASPECT_STATES && last > dispute->own.last)) {
         dispute->with = 0;
     } else if (last > dispute->own.last) {
-        dispute->with &= ~outvoted;
+        dispute->with &= own.same | ~own.all;
     }
 }
 
@@ -303,7 +317,7 @@ static void note_verdict(struct comparison *comparison, const struct checkpoint_
 
     update_minority(comparison, query);
     if (is_majority(comparison, query, own)) {
-        note_confirmed(comparison, query, own.all & ~own.same);
+        note_confirmed(comparison, query, own);
     } else if (dgraft_node_set_has(find_minority(comparison, query), query->self)) {
         *outvoted = dgraft_max(query->own->last, *outvoted);
         comparison->disputes[query->aspect].with = 0;

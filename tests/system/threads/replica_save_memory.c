@@ -167,7 +167,10 @@ static void begin(const char *name, const struct dgraft_replica_options *options
 static void await_standstill(size_t from_bytes)
 {
     AWAIT(saved_bytes >= from_bytes);
-    (void)usleep(50 * 1000);
+    for (size_t seen = 0; seen != saved_bytes;) { /* on a busy machine, `save` may still be on its way to the bound */
+        seen = saved_bytes;
+        (void)usleep(100 * 1000);
+    }
     CHECK(!has_saved && saved_bytes <= from_bytes + 3 * MIB, "%zu bytes are buffered", (size_t)saved_bytes);
 }
 

@@ -107,5 +107,5 @@ void describe_lease_unused(struct line *line, const struct status_judgement *jud
     line_add(line, "; node %" PRIu64 " reads without its lease, which lacks the promise of ", cause->node);
     line_add_nodes(line, cause->nodes);
     line_add(line_begin_advice(line),
-             ": run every voter with read leases, the same election timeout, and dgraft 0.11.0 or later");
+             ": every voter must run, with read leases, the same election timeout, and dgraft 0.11.0 or later");
 }

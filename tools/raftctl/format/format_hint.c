@@ -61,10 +61,12 @@ static void print_start(const struct format_arguments *arguments, const char *li
     } else {
         (void)printf("start it with `raftd %s", cli_quote_path(arguments->directory, quoted, sizeof quoted));
         if (listen != NULL) {
-            (void)printf(" --listen %s%s", cli_quote(listen, quoted, sizeof quoted),
-                         client_raftd_key(client_key_file(arguments->key_file), key, sizeof key));
+            (void)printf(" --listen %s", cli_quote(listen, quoted, sizeof quoted));
         }
-        (void)putchar('`');
+        const char *key_file = client_key_file(arguments->key_file);
+        const bool lacks_key = key_file == NULL && listen == NULL && getenv("DGRAFT_WITHOUT_KEY") == NULL;
+        (void)printf("%s`%s", lacks_key ? " --key CLUSTERKEY" : client_raftd_key(key_file, key, sizeof key),
+                     lacks_key ? " (`raftctl key new CLUSTERKEY` makes one key for all members)" : "");
     }
 }
 

@@ -212,7 +212,7 @@ const struct argp command_replay_argp = {
     "and state with the record, and stops at the first difference."
     "\v" INPUT_HELP " Exit code: 0 the replay matches, 1 different, damaged or unreadable, 2 misuse.\n\n"
     "Examples:\n"
-    "  # After `raftd n1 --record n1.flight`:\n"
+    "  # After `raftd n1 --key key --record n1.flight`:\n"
     "  raftctl replay n1.flight --print state\n"
     "  raftctl replay n1.flight --print actions --until 20",
     NULL,

@@ -13,6 +13,7 @@ static unsigned *balances[DGRAFT_TEST_MEMBERS_MAX + 1];
 static bool has_digest;
 static bool digest_is_blind;
 static bool results_have_padding;
+static bool hides_balance;
 static unsigned load_error;
 
 static size_t apply(void *state, const void *command, size_t size, void *bytes)
@@ -20,6 +21,9 @@ static size_t apply(void *state, const void *command, size_t size, void *bytes)
     unsigned *balance = state;
     (void)command, (void)size;
     *balance += 10;
+    if (hides_balance) {
+        return 0;
+    }
     dgraft_replica_reply(balance, sizeof *balance);
     memcpy(bytes, balance, sizeof *balance);
     memcpy((char *)bytes + sizeof *balance, (const void *)&balance, sizeof balance);
@@ -263,6 +267,50 @@ Test(diverged, dispute_outlasts_the_sound_members_restart_and_ends_with_the_wron
     dgraft_test_sleep(test, NOTICE_MS);
     cr_assert_eq(pay(1), DGRAFT_REPLICA_DONE, "%s", result.why);
     cr_assert_eq(read_balance(3, (struct dgraft_replica_call){.local = false}), 30);
+}
+
+static void save_on(unsigned id)
+{
+    cr_assert_eq(dgraft_replica_save(dgraft_test_replica(test, id), &result, 0), DGRAFT_REPLICA_DONE, "%s", result.why);
+}
+
+Test(diverged, member_that_restarts_with_its_disputed_state_is_named_by_the_verdict)
+{
+    struct dgraft_replica_status status;
+    open_cluster(3);
+    dgraft_test_stop(test, 2, DGRAFT_TEST_CLOSE);
+    flip_bit(3);
+    save_on(3);
+    dgraft_test_stop(test, 3, DGRAFT_TEST_CLOSE);
+    dgraft_test_start(test, 3);
+    dgraft_test_sleep(test, NOTICE_MS);
+    dgraft_test_start(test, 2);
+    dgraft_test_sleep(test, 2 * NOTICE_MS);
+    dgraft_replica_get_status(dgraft_test_replica(test, 1), &status);
+    cr_assert_not(status.diverged);
+    cr_assert_not_null(strstr(status.difference, "node 3 is in the minority"), "%s", status.difference);
+}
+
+/* The bit flips before the snapshot, but only a later result shows it. */
+Test(diverged, snapshot_from_before_the_disputed_results_is_withheld)
+{
+    hides_balance = true;
+    open_cluster(3);
+    dgraft_test_stop(test, 2, DGRAFT_TEST_CLOSE);
+    cr_assert_eq(dgraft_replica_transfer(dgraft_test_replica(test, 1), 3, &result, 0), DGRAFT_REPLICA_DONE);
+    flip_bit(3);
+    for (unsigned i = 0; i < 2500; i++) {
+        cr_assert_eq(pay(1), DGRAFT_REPLICA_DONE);
+    }
+    dgraft_test_sleep(test, NOTICE_MS);
+    hides_balance = false;
+    cr_assert_eq(pay(1), DGRAFT_REPLICA_DONE);
+    dgraft_test_sleep(test, NOTICE_MS);
+
+    hides_balance = true;
+    dgraft_test_start(test, 2);
+    dgraft_test_sleep(test, 2 * NOTICE_MS);
+    cr_assert_neq(*balances[2], *balances[3]);
 }
 
 Test(diverged, dispute_of_two_members_ends_when_one_is_removed)
