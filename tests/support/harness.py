@@ -209,7 +209,7 @@ class Nodes(Room):
         """As `format`, for a cluster that lacks compare-and-set until `raftctl upgrade`. It is restored from a
         directory that never ran, because a restored cluster keeps its version."""
         self.raftctl("format", "unused", "--cluster", "demo", "--node", 1, "--members", member_list(1))
-        self.format(count, options=("--from", "unused"))
+        self.format(count, options=("--from", "unused", "--skip", 0))
 
     def start(self, n, *arguments, **options):
         self.nodes[n] = self.spawn(f"n{n}", self.raftd_path, f"n{n}", *arguments, **options)

@@ -125,8 +125,8 @@ format_at_version_1() {
     local member
     "$1" format "$work/unused" --cluster "$2" --node 1 --members "$(members 1)" >/dev/null || die 'format has failed'
     for ((member = 1; member <= $3; member++)); do
-        "$1" format "$work/n$member" --cluster "$2" --node $member --members "$(members "$3")" --from "$work/unused" \
-            >/dev/null || die 'format --from has failed'
+        "$1" restore "$work/n$member" --cluster "$2" --node $member --members "$(members "$3")" --from "$work/unused" \
+            --skip 0 >/dev/null || die 'restore has failed'
     done
     rm -r "$work/unused"
 }

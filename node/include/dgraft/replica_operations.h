@@ -164,7 +164,10 @@ enum dgraft_replica_end dgraft_replica_save(struct dgraft_replica *replica, stru
  * state to a temporary file, and copies that to `file`; its log stays as it is. An older file is replaced only when the
  * new one is complete and checked. The new file gets the old one's group and permissions. If that fails, only this user
  * can read it; the call is still DONE, and `why` has a warning. Needs `save` and `load`, and a majority. Give a large
- * state a longer `timeout_ms`. */
+ * state a longer `timeout_ms`.
+ *
+ * It is NOT_DONE if the state has diverged or is disputed, or if `file` is a backup that reaches a higher index, as
+ * after the cluster has lost its disks and begun again. */
 enum dgraft_replica_end dgraft_replica_backup(struct dgraft_replica *replica, const char *file,
                                               struct dgraft_replica_result *result, unsigned timeout_ms);
 

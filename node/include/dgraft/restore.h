@@ -21,7 +21,7 @@
  * directory, which you can keep as a backup or open with dgraft_node_open.
  *
  * To go back to an earlier entry or time, set a limit in the source. Restore all members from the same files to the
- * same entry, or they refuse each other. */
+ * same entry, or they refuse each other. The new cluster elects its first leader when all its voters run. */
 #ifndef DGRAFT_RESTORE_H
 #define DGRAFT_RESTORE_H
 
@@ -34,8 +34,8 @@ extern "C" {
 #endif
 
 /* Values of `skip` in struct dgraft_restore. */
-#define DGRAFT_RESTORE_SKIP_DEFAULT UINT64_C(1000000000)
-#define DGRAFT_RESTORE_SKIP_NONE    UINT64_MAX /* indexes and terms may be given out twice */
+#define DGRAFT_RESTORE_SKIP_DEFAULT UINT64_C(1000000000) /* what a restore skips without a clock */
+#define DGRAFT_RESTORE_SKIP_NONE    UINT64_MAX           /* indexes and terms may be given out twice */
 
 /* The arguments of dgraft_restore. */
 struct dgraft_restore {
@@ -64,8 +64,9 @@ struct dgraft_restore {
      * zero, with a `skip` other than DGRAFT_RESTORE_SKIP_NONE: that of this thread's last load, as for `fingerprint`.
      * Otherwise the new cluster counts from entry 1. */
     struct dgraft_log_point continues;
-    /* How many indexes stay unused after `continues`, because the old cluster may have given them out; 0:
-     * DGRAFT_RESTORE_SKIP_DEFAULT. The term rises by a thousandth of it. The resulting index may be at most 10^15. */
+    /* How many indexes stay unused after `continues`, because the old cluster may have given them out. The term rises by
+     * a thousandth of it, and the resulting index may be at most 2^52. 0: a voter begins at the number of microseconds
+     * since 2026, so that a later restore begins higher; if `continues` is beyond that, DGRAFT_RESTORE_SKIP_DEFAULT. */
     uint64_t skip;
 };
 
@@ -97,9 +98,9 @@ uint64_t dgraft_restore_origin(const struct dgraft_inspect_summary *summary, con
  * at the end. A failure before that move removes them. If the move fails or the process is killed, the next call
  * removes them.
  *
- * Returns OK, with a sentence in `why` that names what was skipped, and the `skip` that a later restore from old
- * files needs; CONFIG for invalid arguments or a directory that is not empty, even if a call that was killed had just
- * finished it; UNSUPPORTED if the machine cannot save its state or fails to, or if this thread's last load gave this
+ * Returns OK, with a sentence in `why` that says where the cluster continues; CONFIG for invalid arguments, a clock
+ * beyond the year 2168, or a directory that is not empty, even if a call that was killed had just finished it;
+ * UNSUPPORTED if the machine cannot save its state or fails to, or if this thread's last load gave this
  * origin and a suspect state, without `accept_suspect`; or as dgraft_node_format. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_restore(const struct dgraft_restore *what, struct dgraft_why *why);
 

@@ -79,6 +79,13 @@ static bool step_backup(struct call *call, struct dgraft_driver *driver, const s
         return true;
     }
 
+    if (status->comparison.disputed_by != 0) {
+        dgraft_driver_backup_end(driver, id);
+        dgraft_operate_end(call, DGRAFT_REPLICA_NOT_DONE, "this member makes no backup, because %.440s",
+                           status->comparison.why);
+        return true;
+    }
+
     enum dgraft_status stage = dgraft_driver_backup_begin(driver, id, BACKUP_FROM_DISK, &why);
     if (stage == DGRAFT_OK) {
         stage = dgraft_driver_backup_read(driver, id, &(struct backup_piece){.size = 0}, &why);

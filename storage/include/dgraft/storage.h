@@ -211,7 +211,7 @@ struct dgraft_storage_write {
     /* Descriptors of the records, `count` of them, borrowed for the call of dgraft_storage_prepare. */
     const struct dgraft_entry *entries;
     /* Set with `state` when a directory is restored: the last index that the new cluster takes over from the old one.
-     * 0: no change. */
+     * 0: no change. A restart after a snapshot with the last inherited term raises it to that snapshot's index. */
     dgraft_index inherited;
 };
 

@@ -117,7 +117,8 @@ until_fails 'is kept' "$raftctl" backup copy --timeout 2
 kill -CONT "${pids[1]}" "${pids[2]}"
 delete_in_use n1 n2
 for n in 1 2; do until_says 'last copy' cat n$n.err; done
-expect 0 "$raftctl" backup copy
+expect 0 "$raftctl" backup forced --force --timeout 2
+expect 3 "$raftctl" backup copy --timeout 2
 says err 'from the memory of node [12].*lacks any write'
 stop KILL 1 2 3
 
@@ -130,4 +131,30 @@ expect 0 "$raftctl" get key20
 [ "$(cat out)" = 'value 20' ] || die 'a key has another value'
 expect 0 "$raftctl" get large
 cmp -s out large || die 'the large value came back changed'
+
+# The restored cluster replaces its source. Its columns stay aligned.
+cp copy first
+expect 0 "$raftctl" backup copy
+expect 0 "$raftctl" status
+[ "$(head -n 4 out | awk '{print length}' | uniq | wc -l)" = 1 ] || die "the table is ragged: $(cat out)"
+
+# A second restore of one backup gives out higher indexes than the first.
+expect 0 "$raftctl" put last 6
+token=$(grep -o '[0-9]*$' out)
+stop KILL 1 2 3
+rm -r n1 n2 n3
+expect 0 "$raftctl" restore n1 --from first --cluster twice --node 1 --members "1=$(at 1)"
+start 1
+expect 0 "$raftctl" put last 7
+[ "$(grep -o '[0-9]*$' out)" -gt "$token" ] || die "the index has fallen from $token: $(cat out)"
+
+# A cluster that has lost its disk and begun again does not replace the backup.
+stop KILL 1
+rm -r n1
+expect 0 "$raftctl" format n1 --cluster twice --node 1 --members "1=$(at 1)"
+start 1
+cp copy kept
+expect 1 "$raftctl" backup copy --force
+says err 'copy is kept, because it goes up to entry .* restore that file'
+cmp -s copy kept && no_parts || die 'the backup was replaced, or a part was left'
 echo ok

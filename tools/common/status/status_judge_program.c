@@ -53,6 +53,17 @@ static bool is_judged(const struct status_check *check, const struct status_row 
            status_row_of(check, check->now, row->node) == row;
 }
 
+static bool some_still_answer(const struct status_check *check, dgraft_node_set nodes)
+{
+    for (; nodes != 0; nodes &= nodes - 1) {
+        const struct status_row *row = status_row_of(check, check->now, dgraft_node_set_first(nodes));
+        if (row != NULL && row->json != NULL && !distrusts_state(row)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Adds one cause for all reports of a difference. It has the earliest range: a member that was restarted has seen only
  * later entries. */
 static void judge_difference(struct status_check *check, enum status_cause_kind kind, const char *name)
@@ -75,6 +86,9 @@ static void judge_difference(struct status_check *check, enum status_cause_kind 
     if (minority != 0) {
         cause.nodes = minority & ~check->out->ignored;
         cause.node = dgraft_node_set_first(cause.nodes);
+
+        /* A member that knows of its verdict reports a fault itself. One that has restarted meanwhile does not. */
+        cause.kind = some_still_answer(check, cause.nodes) ? STATUS_CAUSE_STATE_DIFFERS : kind;
     }
     if (cause.nodes != 0) {
         status_check_add(check, cause);

@@ -1,9 +1,10 @@
 /* raftctl backup: copies the state of a running cluster at one moment to a file.
  *
  * Each backup is written to a temporary file of its own, which takes FILE's name when it is whole. So several backups to
- * one FILE do not disturb each other, and the one that succeeds last stays. A backup for standard output
+ * one FILE do not disturb each other, and the one that reaches furthest stays. A backup for standard output
  * waits in such a file, too: a copy may have to begin again at another server, and only a checked one is passed on. */
 #include "backup_fetch.h"
+#include "node/state/backup_target.h"
 #include "storage/names/file_names.h"
 #include "tools/common/cli/cli_escape.h"
 #include "tools/common/cli/cli_file.h"
@@ -34,9 +35,13 @@ struct arguments {
 };
 
 enum { OPTION_FORCE = 256 };
+enum { EXIT_UNCONFIRMED = 3 };
 
 static const struct argp_option options[] = {
-    {"force", OPTION_FORCE, NULL, 0, "Accept a state that has diverged, and mark FILE as suspect", 0},
+    {"force", OPTION_FORCE, NULL, 0,
+     "Accept a state that has diverged, and mark FILE as suspect. Exit with 0 also if no majority has confirmed the "
+     "backup",
+     0},
     {"json", 'j', NULL, 0, "Print the summary as JSON", 0},
     {0},
 };
@@ -135,23 +140,20 @@ static bool find_target(struct backup *backup, const char *file)
     return realpath(file, backup->target) != NULL || backup_file_error(backup, "replace", file);
 }
 
-/* Returns whether a backup from a node's memory may replace the target. The node may have stopped long ago, so an
- * earlier backup may have more. */
-static bool may_replace(const struct backup *backup)
+static bool print_refusal(const struct backup *backup, const struct dgraft_why *why)
 {
-    struct backup_contents older;
-    char escaped[512];
-    if (backup->last_copy_of == 0 || !backup_check(backup->target, &older) ||
-        older.cluster != backup->contents.cluster || older.index <= backup->contents.index) {
-        return true;
+    char escaped[2 * DGRAFT_WHY_BYTES];
+    (void)fprintf(stderr, "%s: ", backup->program);
+    if (backup->last_copy_of != 0) {
+        (void)fprintf(stderr, "only node %" PRIu64 ", whose files are lost, can make a backup; ", backup->last_copy_of);
     }
-
-    (void)fprintf(stderr,
-                  "%s: only node %" PRIu64 ", whose files are lost, can make a backup, and it ends at entry %" PRIu64
-                  "; %s goes up to entry %" PRIu64 " and is kept: give the name of a new file\n",
-                  backup->program, backup->last_copy_of, backup->contents.index,
-                  cli_escape_text(backup->target, escaped, sizeof escaped), older.index);
+    (void)fprintf(stderr, "%s\n", cli_escape_text(why->text, escaped, sizeof escaped));
     return false;
+}
+
+static bool is_confirmed(const struct backup *backup)
+{
+    return backup->last_copy_of == 0 && !backup->is_in_doubt;
 }
 
 static void print_json(FILE *stream, const struct backup *backup, const char *file)
@@ -163,7 +165,7 @@ static void print_json(FILE *stream, const struct backup *backup, const char *fi
     output_set_number(object, "index", contents->index);
     output_set_number(object, "bytes", contents->file_bytes);
     json_object_set_new(object, "keys", contents->has_keys ? output_number(contents->keys) : json_null());
-    json_object_set_new(object, "confirmed", json_boolean(backup->last_copy_of == 0));
+    json_object_set_new(object, "confirmed", json_boolean(is_confirmed(backup)));
     json_object_set_new(object, "wrong_state", json_boolean(backup->diverged_node != 0));
     output_print(stream, object, OUTPUT_LINE);
 }
@@ -189,7 +191,9 @@ static void report(const struct backup *backup, const struct arguments *argument
         (void)fprintf(stderr, "%s: warning: this is the state of node %" PRIu64 ", which has diverged\n",
                       backup->program, backup->diverged_node);
     } else if (backup->is_in_doubt) {
-        (void)fprintf(stderr, "%s: warning: the members' states differ, and no majority is known to have this one\n",
+        (void)fprintf(stderr,
+                      "%s: warning: the members' states differ, and no majority is known to have this one: see "
+                      "`raftctl status`, and make another backup when that is settled\n",
                       backup->program);
     }
     if (backup->last_copy_of == 0) {
@@ -203,7 +207,8 @@ static void report(const struct backup *backup, const struct arguments *argument
     if (backup->newest_known > contents->index) {
         (void)fprintf(stderr, "Entries up to %" PRIu64 " are known to be committed. ", backup->newest_known);
     }
-    (void)fputs("Keep the other members' directories, which may have more\n", stderr);
+    (void)fputs("Keep the other members' directories, which may have more. If they return, make another backup\n",
+                stderr);
 }
 
 static bool stream_backup(struct backup *backup)
@@ -217,8 +222,22 @@ static bool stream_backup(struct backup *backup)
 
 static bool store_backup(struct backup *backup)
 {
-    if (!backup_fetch(backup) || !may_replace(backup)) {
+    struct backup_target older;
+    struct dgraft_why why;
+    if (!dgraft_backup_target_open(&older, dgraft_fs_posix(), backup->target, &why)) {
+        return print_refusal(backup, &why);
+    }
+    if (!backup_fetch(backup)) {
         return false;
+    }
+
+    const enum backup_fate fate = dgraft_backup_target_judge(&older, backup->contents.index, &why);
+    if (fate == BACKUP_IS_REFUSED) {
+        return print_refusal(backup, &why);
+    }
+    if (fate == BACKUP_IS_OVERTAKEN) {
+        cli_part_drop();
+        return true;
     }
     if (!cli_part_match(backup->file, backup->target)) {
         char escaped[512];
@@ -239,10 +258,12 @@ const struct argp command_backup_argp = {
     parse,
     "FILE",
     "Copies a consistent state of a running cluster to FILE, and checks the copy. An existing FILE is replaced only "
-    "when the new one is complete."
+    "when the new one is complete, and reaches at least as far."
     "\vThe backup holds every write that was confirmed before the command began. If a server fails, stalls or has a "
     "diverged state, another one is asked. --timeout limits the time without progress, not the whole copy. As a last "
-    "resort the backup is made from the memory of a node whose files are lost, with a warning.\n"
+    "resort the backup is made from the memory of a node whose files are lost.\n"
+    "Exit code: 0 done, 1 failed, 2 wrong use, 3 FILE is written, but may lack confirmed writes or hold a disputed "
+    "state.\n"
     "If FILE is -, the backup is first checked in $TMPDIR, which needs space for it. It then goes to standard output, "
     "and the summary to standard error.\n"
     "`raftctl restore` makes a new cluster from a backup, and `raftctl list --files FILE` shows raftd's keys in it.\n\n"
@@ -281,7 +302,7 @@ int command_backup(int argc, char **argv)
         backup.path = cli_part_name();
         if (arguments.streams ? stream_backup(&backup) : store_backup(&backup)) {
             report(&backup, &arguments);
-            exit_code = EXIT_SUCCESS;
+            exit_code = is_confirmed(&backup) || arguments.force ? EXIT_SUCCESS : EXIT_UNCONFIRMED;
         } else {
             cli_part_drop();
         }

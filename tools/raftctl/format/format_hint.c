@@ -7,6 +7,7 @@
 #include "tools/raftctl/common/local_instance.h"
 #include "wire/advice/words.h"
 #include "wire/transport/tcp/tcp_address.h"
+#include "wire/transport/without_key.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -63,8 +64,10 @@ static void print_start(const struct format_arguments *arguments, const char *li
         if (listen != NULL) {
             (void)printf(" --listen %s", cli_quote(listen, quoted, sizeof quoted));
         }
+        const struct dgraft_member *own = dgraft_members_find(&arguments->members, (dgraft_node_id)arguments->node);
         const char *key_file = client_key_file(arguments->key_file);
-        const bool lacks_key = key_file == NULL && listen == NULL && getenv("DGRAFT_WITHOUT_KEY") == NULL;
+        const bool lacks_key = key_file == NULL && listen == NULL &&
+                               dgraft_check_port_without_key(own->address, shown, sizeof shown) != DGRAFT_OK;
         (void)printf("%s`%s", lacks_key ? " --key CLUSTERKEY" : client_raftd_key(key_file, key, sizeof key),
                      lacks_key ? " (`raftctl key new CLUSTERKEY` makes one key for all members)" : "");
     }

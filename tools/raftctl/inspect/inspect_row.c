@@ -38,22 +38,22 @@ void inspect_row_slot(const struct dgraft_state_slot *slot, char *row)
 void inspect_row_segment(const char *path, const struct dgraft_segment_header *header, char *row)
 {
     if (header->refusal != DGRAFT_ACCEPT) {
-        (void)snprintf(row, ROW_BYTES, "  %12s  %-8s %11" PRIu64 " %12s %12s %9s", segment_number(path),
+        (void)snprintf(row, ROW_BYTES, "  %12s  %-8s %11" PRIu64 " %12s %14s %9s", segment_number(path),
                        verdict(header->refusal), header->file_bytes, "-", "-", "-");
         return;
     }
-    (void)snprintf(row, ROW_BYTES, "  %12" PRIu64 "  %-8s %11" PRIu64 " %12" PRIu64 " %12" PRIu64 "  %08" PRIx32,
+    (void)snprintf(row, ROW_BYTES, "  %12" PRIu64 "  %-8s %11" PRIu64 " %12" PRIu64 " %14" PRIu64 "  %08" PRIx32,
                    header->sequence, "ok", header->file_bytes, header->first_batch, header->first, header->chain);
 }
 
 void inspect_row_snapshot(const struct dgraft_snapshot_header *header, char *row)
 {
     if (header->refusal != DGRAFT_ACCEPT) {
-        (void)snprintf(row, ROW_BYTES, "  %12s %10s  %-8s %11" PRIu64 "  %16s", "-", "-", verdict(header->refusal),
+        (void)snprintf(row, ROW_BYTES, "  %14s %11s  %-8s %11" PRIu64 "  %16s", "-", "-", verdict(header->refusal),
                        header->file_bytes, "-");
         return;
     }
-    (void)snprintf(row, ROW_BYTES, "  %12" PRIu64 " %10" PRIu64 "  %-8s %11" PRIu64 "  %016" PRIx64,
+    (void)snprintf(row, ROW_BYTES, "  %14" PRIu64 " %11" PRIu64 "  %-8s %11" PRIu64 "  %016" PRIx64,
                    header->snapshot.position.index, header->snapshot.position.term, "ok", header->snapshot.size,
                    header->snapshot.digest);
 }
@@ -84,7 +84,7 @@ void inspect_row_print_batch(FILE *stream, const struct batch_row *row)
                       verdict((enum dgraft_refusal)row->refusal));
         return;
     }
-    (void)fprintf(stream, "  %7s %7" PRIu64 " %9" PRIu64 "  %-8s %9" PRIu64 " %5u %9" PRIu64 "  %s\n", segment,
+    (void)fprintf(stream, "  %7s %7" PRIu64 " %9" PRIu64 "  %-8s %14" PRIu64 " %5u %14" PRIu64 "  %s\n", segment,
                   row->offset, row->number, row->mends ? "repairs" : "ok", row->keep, row->count, row->commit,
                   cli_rfc3339(row->wall_clock_ns, written));
 }
@@ -113,7 +113,7 @@ void inspect_text_record(FILE *stream, const struct inspect_options *options, co
 {
     char time[CLI_RFC3339_BYTES];
     char *hint = inspect_hint_whole(options, record, refusal);
-    (void)fprintf(stream, "  %10" PRIu64 " %6" PRIu64 "  %-27s  %-10s %5u %9u  ", record->entry.index,
+    (void)fprintf(stream, "  %14" PRIu64 " %11" PRIu64 "  %-27s  %-10s %5u %9u  ", record->entry.index,
                   record->entry.term, cli_rfc3339(record->log_time_ns, time), inspect_kind_name(record->entry.kind),
                   record->tag, record->entry.payload_bytes);
     if (refusal != DGRAFT_ACCEPT) {

@@ -7,11 +7,11 @@
 #define ROW_BYTES 256u
 
 #define SLOTS_HEADING     "  slot   offset  verdict      save         term  vote  generation  node"
-#define SNAPSHOTS_HEADING "         index       term  verdict         bytes            digest"
-#define SEGMENTS_HEADING  "       segment  verdict        bytes  first batch  first index     chain"
-#define BATCHES_HEADING   "  segment  offset     batch  verdict       keep count    commit  written"
+#define SNAPSHOTS_HEADING "           index        term  verdict         bytes            digest"
+#define SEGMENTS_HEADING  "       segment  verdict        bytes  first batch    first index     chain"
+#define BATCHES_HEADING   "  segment  offset     batch  verdict            keep count         commit  written"
 #define RECORDS_HEADING                                                                                                \
-    "       index   term  time                         kind         tag    length  status       payload"
+    "           index        term  time                         kind         tag    length  status       payload"
 
 void inspect_row_slot(const struct dgraft_state_slot *slot, char *row);
 void inspect_row_segment(const char *path, const struct dgraft_segment_header *header, char *row);

@@ -1,6 +1,7 @@
 /* Prints entries and messages for `raftctl log` (log_print.h). */
 #include "log_print.h"
 
+#include "tools/common/cli/cli_column.h"
 #include "tools/common/cli/cli_escape.h"
 #include "tools/common/cli/time/cli_rfc3339.h"
 #include "tools/raftctl/common/json_output.h"
@@ -15,9 +16,16 @@
 
 enum { COLUMNS_BYTES = 160, TERMINAL_BYTES_MAX = 1000 };
 
-void log_print_heading(const struct log_options *options)
+/* A session's id is an index. */
+static int index_width(const struct log_line *line)
 {
-    (void)fprintf(options->stream, "%8s  %-27s %5s  %-10s %8s  %-11s  %s\n", "index", "time", "term", "kind", "session",
+    return cli_column_width(8, line->entry.record->entry.index);
+}
+
+void log_print_heading(const struct log_options *options, const struct log_line *first)
+{
+    (void)fprintf(options->stream, "%*s  %-27s %*s  %-10s %*s  %-11s  %s\n", index_width(first), "index", "time",
+                  cli_column_width(5, first->entry.record->entry.term), "term", "kind", index_width(first), "session",
                   "status", "content");
 }
 
@@ -68,10 +76,10 @@ char *log_line_text(const struct log_line *line, size_t content_bytes_max)
 
     char *text = malloc(COLUMNS_BYTES + shown);
     if (text != NULL) {
-        (void)snprintf(text, COLUMNS_BYTES + shown, "%8" PRIu64 "  %-27s %5" PRIu64 "  %-10s %8s  %-*s%.*s%s",
+        (void)snprintf(text, COLUMNS_BYTES + shown, "%8" PRIu64 "  %-27s %5" PRIu64 "  %-10s %*s  %-*s%.*s%s",
                        record->entry.index, cli_rfc3339(record->log_time_ns, time), record->entry.term,
-                       inspect_kind_name(record->entry.kind), session, size == 0 ? 0 : 13, log_line_status(line),
-                       (int)shown, content, shown < size ? "..." : "");
+                       inspect_kind_name(record->entry.kind), index_width(line), session, size == 0 ? 0 : 13,
+                       log_line_status(line), (int)shown, content, shown < size ? "..." : "");
     }
 
     free(content);

@@ -26,7 +26,7 @@ char *log_line_content(const struct log_line *line);
 char *log_line_text(const struct log_line *line, size_t content_bytes_max);
 json_t *log_line_object(const struct log_line *line, const char *type, const char *path);
 
-void log_print_heading(const struct log_options *options);
+void log_print_heading(const struct log_options *options, const struct log_line *first);
 
 /* Prints one line of text or JSON. Returns false if there is no memory. */
 bool log_print_entry(const struct log_options *options, const char *path, const struct log_line *line);

@@ -60,7 +60,7 @@ static bool print_line(struct show *show, const struct log_line *line, struct in
     later.status = line->once_committed;
     const bool is_first = show->shown == 0 && (options->part == NULL || !options->part->has_heading);
     if (is_first && options->terminal && !options->with_path) {
-        log_print_heading(options);
+        log_print_heading(options, line);
     }
     const bool waits =
         options->mode == LOG_MODE_FOLLOW && line->status == INSPECT_STATUS_UNCOMMITTED && later.status != line->status;

@@ -64,10 +64,10 @@ static void print_table(const struct verify_report *report, FILE *stream)
     }
 
     (void)fprintf(stream, "replicas of cluster %s\n", cli_escape_text(name, escaped, sizeof(escaped)));
-    (void)fprintf(stream, "  node        first         last     term       commit     snapshot  state\n");
+    (void)fprintf(stream, "  node          first           last        term         commit       snapshot  state\n");
     for (unsigned i = 0; i < report->count; i++) {
         const struct dgraft_inspect_summary *summary = &report->replicas[i].summary;
-        (void)fprintf(stream, "  %4s %12" PRIu64 " %12" PRIu64 " %8" PRIu64 " %12" PRIu64 " %12" PRIu64 "  %s\n",
+        (void)fprintf(stream, "  %4s %14" PRIu64 " %14" PRIu64 " %11" PRIu64 " %14" PRIu64 " %14" PRIu64 "  %s\n",
                       label_of(report, i, name, sizeof(name)), summary->first.index, summary->last.index,
                       summary->last.term, summary->commit, summary->snapshot.index, state_of(&report->replicas[i]));
     }

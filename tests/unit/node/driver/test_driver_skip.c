@@ -1,4 +1,5 @@
-/* The first start of a member that was restored with commands after its snapshot, and still has to skip indexes. */
+/* The first start of a member that was restored with commands after its snapshot, and still has to skip indexes, and the
+ * first election among members that skip to different ones. */
 #include "driver_rig.h"
 
 #include <criterion/criterion.h>
@@ -12,7 +13,8 @@ enum { COMMANDS = 3, LAST = COMMANDS + 2, INHERITED = 200000005, OLD_TERM = 7, N
 
 static struct rig_cluster cluster;
 static struct dgraft_why why;
-static uint64_t index_sum; /* of the commands that were applied */
+static dgraft_index later_by[RIG_NODES + 1]; /* how far beyond INHERITED each member is restored */
+static uint64_t index_sum;                   /* of the commands that were applied */
 
 static void close_cluster(void)
 {
@@ -52,7 +54,7 @@ static void restore_node(dgraft_node_id id, uint16_t tag)
 
     const struct dgraft_storage_write write = {.state = true,
                                                .term = NEW_TERM,
-                                               .inherited = INHERITED,
+                                               .inherited = INHERITED + later_by[id],
                                                .log = true,
                                                .keep = 1,
                                                .first = 2,
@@ -189,4 +191,113 @@ Test(first_start, skips_nothing_after_a_leader_has_continued_the_log)
     restore_cluster(1, 0);
     rig_start_all(&cluster);
     cr_assert_eq(rig_status(&cluster, 1).core.last.index, LAST);
+}
+
+#define CLOCK_INDEX UINT64_C(32000000000000) /* in 2027 */
+
+static dgraft_index stored_start(dgraft_node_id id)
+{
+    struct dgraft_found found;
+    dgraft_storage_found(cluster.nodes[id].driver->log.storage, &found);
+    return found.inherited;
+}
+
+static void expect_all_after(dgraft_index start)
+{
+    for (dgraft_node_id id = 1; id <= cluster.count; id++) {
+        const struct dgraft_driver_status status = rig_status(&cluster, id);
+        cr_assert(status.healthy, "%s", status.unhealthy_why);
+        cr_assert_gt(status.core.commit, start);
+        cr_assert_gt(status.core.term, start / 1000);
+        cr_assert_eq(cluster.nodes[id].machine.count, COMMANDS);
+    }
+}
+
+Test(first_start, waits_for_all_voters_and_lets_the_furthest_lead)
+{
+    later_by[1] = CLOCK_INDEX;
+    later_by[3] = CLOCK_INDEX + 5000000;
+    restore_cluster(3, DGRAFT_RECORD_TAG_DROPPED);
+    MUST(rig_start(&cluster, 1, &why));
+    MUST(rig_start(&cluster, 2, &why));
+    rig_run(&cluster, 5000);
+    cr_assert_eq(rig_status(&cluster, 1).core.leader, 0);
+    cr_assert_eq(rig_status(&cluster, 1).awaited, dgraft_node_set_of(3));
+
+    MUST(rig_start(&cluster, 3, &why));
+    cr_assert_eq(rig_lead(&cluster), 3);
+    rig_run(&cluster, 2000);
+    expect_all_after(INHERITED + later_by[3]);
+    cr_assert_eq(stored_start(2), INHERITED + later_by[3]);
+}
+
+/* Otherwise it would take that snapshot for its cluster's own, and refuse the leader as one of another cluster. */
+Test(first_start, snapshot_of_a_later_member_stays_inherited_after_a_power_failure)
+{
+    bool was_struck = true;
+    later_by[2] = CLOCK_INDEX;
+    for (uint64_t call = 1; was_struck; call++) {
+        restore_cluster(2, DGRAFT_RECORD_TAG_DROPPED);
+        rig_start_all(&cluster);
+        struct memory_fs *disk = cluster.nodes[1].disk;
+        const uint64_t struck = memory_fs_calls(disk) + call;
+        memory_fs_power_off_at(disk, struck);
+        for (unsigned ms = 0; ms < 3000 && memory_fs_calls(disk) < struck &&
+                              rig_status(&cluster, 1).core.commit <= INHERITED + CLOCK_INDEX;
+             ms++) {
+            rig_run(&cluster, 1);
+        }
+        was_struck = memory_fs_calls(disk) >= struck;
+
+        rig_kill(&cluster, 1, keep_some, &call);
+        MUST(rig_start(&cluster, 1, &why));
+        rig_run(&cluster, 3000);
+        expect_all_after(INHERITED + CLOCK_INDEX);
+        cr_assert_eq(stored_start(1), INHERITED + CLOCK_INDEX, "call %llu", (unsigned long long)call);
+        if (was_struck) {
+            rig_close(&cluster);
+        }
+    }
+}
+
+Test(first_start, member_that_is_restored_after_the_election_acknowledges_nothing)
+{
+    later_by[2] = CLOCK_INDEX;
+    restore_cluster(3, DGRAFT_RECORD_TAG_DROPPED);
+    rig_start_all(&cluster);
+    cluster.nodes[3].stalls = true;
+    cr_assert_eq(rig_lead(&cluster), 2);
+    rig_found_again(&cluster, 3);
+    rig_run(&cluster, 2000);
+
+    later_by[3] = CLOCK_INDEX + 500;
+    cluster.nodes[3].stalls = false;
+    restore_node(3, DGRAFT_RECORD_TAG_DROPPED);
+    MUST(rig_start(&cluster, 3, &why));
+    rig_run(&cluster, 3000);
+    cr_assert(cluster.nodes[3].driver->peers.candidacy.has_warned_of_leader);
+    cr_assert_eq(rig_status(&cluster, 3).core.leader, 0);
+}
+
+Test(first_start, warns_of_a_member_that_began_far_ahead_of_the_clock)
+{
+    for (uint64_t ahead_s = 30; ahead_s <= 90; ahead_s += 60) {
+        later_by[2] = CLOCK_INDEX + ahead_s * 1000000 - INHERITED;
+        restore_cluster(2, DGRAFT_RECORD_TAG_DROPPED);
+        cluster.wall_offset_ns = UINT64_C(1767225600000000000) + CLOCK_INDEX * 1000 - cluster.now_ns;
+        rig_start_all(&cluster);
+        rig_run(&cluster, 2000);
+        cr_assert_eq(cluster.nodes[1].driver->peers.candidacy.has_warned_of_start, ahead_s > 60);
+        if (ahead_s < 90) {
+            rig_close(&cluster);
+        }
+    }
+}
+
+Test(first_start, without_save_skips_by_the_term_whatever_the_clock_has_added)
+{
+    later_by[1] = CLOCK_INDEX;
+    restore_without_save(1);
+    MUST(rig_start(&cluster, 1, &why));
+    cr_assert_eq(stored_start(1), LAST + NEW_TERM - OLD_TERM);
 }

@@ -95,6 +95,23 @@ Test(replica_backup, does_not_replace_a_file_of_another_member)
     (void)back_up_to("backup");
 }
 
+Test(replica_backup, does_not_replace_one_that_reaches_further)
+{
+    const struct dgraft_replica_options options = {
+        .directory = "other", .apply = apply_nothing, .save = save_nothing, .load = load_nothing};
+    struct dgraft_replica_result result;
+    struct stat kept;
+    (void)back_up_to("backup");
+    (void)back_up_to("backup");
+    const struct stat old = back_up_to("backup"); /* each start has added an entry */
+    struct dgraft_replica *other = dgraft_replica_open(&options, result.why, sizeof result.why);
+    cr_assert_not_null(other, "%s", result.why);
+    cr_assert_eq(dgraft_replica_backup(other, "backup", &result, HANG_MS), DGRAFT_REPLICA_NOT_DONE);
+    dgraft_replica_close(other);
+    cr_assert_not_null(strstr(result.why, "backup is kept"), "%s", result.why);
+    cr_assert(stat("backup", &kept) == 0 && kept.st_ino == old.st_ino);
+}
+
 Test(replica_backup, is_durable_in_a_directory_that_cannot_be_read)
 {
     cr_assert(geteuid() != 0 || (chown(".", NOBODY, NOBODY) == 0 && seteuid(NOBODY) == 0));

@@ -1,4 +1,5 @@
 /* A new cluster's directory that begins with a state machine's state. */
+#include "node/restore/restore_finish.h"
 #include "tests/support/temp_directory.h"
 
 #include <dgraft/node.h>
@@ -78,7 +79,7 @@ static struct dgraft_inspect_summary read_back(const char *directory, struct sta
     cr_assert_eq(dgraft_stored_state_load(dgraft_fs_posix(), directory, &machine, &summary, &applied, &why), DGRAFT_OK,
                  "%s", why.text);
     cr_assert_eq(summary.notes + summary.damages, 0);
-    cr_assert_eq(applied.index, 1 + DGRAFT_RESTORE_SKIP_DEFAULT);
+    cr_assert_geq(applied.index, 1 + DGRAFT_RESTORE_SKIP_DEFAULT);
     cr_assert_eq(summary.first.index, 0, "nobody may be sent entries that lack the state");
     return summary;
 }
@@ -209,4 +210,72 @@ Test(restore, origins_are_told_by_cluster_and_entry)
     cr_assert_neq(dgraft_restore_origin(&summary, &(struct dgraft_position){9, 3}), origin);
     summary.identity.cluster = 6;
     cr_assert_neq(dgraft_restore_origin(&summary, &applied), origin);
+}
+
+#define YEAR_2026_NS UINT64_C(1767225600000000000)
+#define YEAR_US      UINT64_C(31556952000000)
+
+static uint64_t wall_ns;
+
+static uint64_t read_clock(void *context)
+{
+    (void)context;
+    return wall_ns;
+}
+
+static struct node_system system_at(uint64_t since_2026_us)
+{
+    struct node_system system = *dgraft_system_posix();
+    system.wall_ns = read_clock;
+    wall_ns = since_2026_us != 0 ? YEAR_2026_NS + since_2026_us * 1000 : 0;
+    return system;
+}
+
+Test(restore, begins_at_the_clock_unless_that_is_behind_the_files)
+{
+    static const struct {
+        uint64_t now; /* 0: the clock is not set */
+        struct dgraft_position end;
+        uint64_t skip;
+        dgraft_node_id node;
+        struct dgraft_position start;
+    } rows[] = {
+        {YEAR_US, {50, 3}, 0, 1, {YEAR_US, YEAR_US / 1000}},
+        {YEAR_US, {YEAR_US - 5000, YEAR_US / 1000 - 4}, 0, 1, {YEAR_US, YEAR_US / 1000}},
+        {YEAR_US, {YEAR_US, YEAR_US / 1000}, 0, 1, {YEAR_US + 1000000000, YEAR_US / 1000 + 1000000}},
+        {YEAR_US, {50, YEAR_US}, 0, 1, {YEAR_US, YEAR_US + 1000000}},
+        {0, {50, 3}, 0, 1, {1000000050, 1000003}},
+        {YEAR_US, {50, 3}, DGRAFT_RESTORE_SKIP_DEFAULT, 1, {1000000050, 1000003}},
+        {YEAR_US, {50, 3}, DGRAFT_RESTORE_SKIP_NONE, 1, {50, 3}},
+        {YEAR_US, {50, 3}, 0, 2, {52, 4}},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        const struct node_system system = system_at(rows[i].now);
+        const struct dgraft_restore what = {.members = "1=a:1,2=b:1/learner",
+                                            .node = rows[i].node,
+                                            .continues.position = rows[i].end,
+                                            .skip = rows[i].skip};
+        const struct restore_start start = dgraft_restore_start(&system, &what, rows[i].end);
+        cr_assert(dgraft_position_equal(start.position, rows[i].start), "row %zu", i);
+    }
+}
+
+Test(restore, refuses_a_clock_that_would_use_up_the_indexes)
+{
+    struct state state = {.text = ""};
+    const struct dgraft_state_machine machine = {.context = &state, .apply = apply, .snapshot = save, .restore = load};
+    const struct dgraft_restore what = {.directory = "n1",
+                                        .cluster = "again",
+                                        .members = INITIAL_MEMBERS,
+                                        .node = 1,
+                                        .machine = &machine,
+                                        .continues.position = {50, 3}};
+    struct node_system system = system_at(143 * YEAR_US);
+    struct restore_start start = dgraft_restore_start(&system, &what, what.continues.position);
+    cr_assert_eq(dgraft_restore_on(&system, &what, &start, &why), DGRAFT_STATUS_CONFIG);
+    cr_assert(strstr(why.text, "set the clock") != NULL && access("n1", F_OK) != 0, "%s", why.text);
+
+    system = system_at(142 * YEAR_US);
+    start = dgraft_restore_start(&system, &what, what.continues.position);
+    cr_assert_eq(dgraft_restore_on(&system, &what, &start, &why), DGRAFT_OK, "%s", why.text);
 }
