@@ -165,11 +165,11 @@ def test_restore(program: str) -> None:
             term = cluster.status(1)["term"]
             restore("--from", "old/1", "--to", f"@{second}", *(("--backup", "night") if name == "gate" else ()))
             expect(cluster.ask(2, f"renew {name} {fence} {HOUR_MS}"), "^ok$")
-            assert cluster.acquire(3, f"{name}0") > highest + 10**9 and cluster.status(3)["term"] > term + 10**5
+            assert cluster.acquire(3, f"{name}0") > highest + 10**5 and cluster.status(3)["term"] > term + 100
             expect(raftctl("restore", "none", "--node", "1", *again, "--from", "locks-1", "--to", str(highest), code=1),
                    "belongs to an earlier cluster")
         copy = "copy", "--node", "1", *again, "--from", "old/2", "--accept-loss"
-        expect(raftctl("format", *copy), "warning: .* new indexes")
+        expect(raftctl("format", *copy), r"new entries +from index \d{14}")
         first, highest = cluster.acquire(1, "first"), cluster.acquire(1, "last")
         restore("--from", "old/1", "--to", str(first), "--accept-loss", "--skip", "0")
         assert highest < cluster.acquire(1, "last") < highest + 1000

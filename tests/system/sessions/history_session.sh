@@ -79,15 +79,15 @@ healthy --json
 [ "$(grep -o '"fingerprint": *"[0-9a-f]*"' out | uniq -c | awk '{print $1}')" = 4 ] || die 'the fingerprints differ'
 expect 0 "$raftctl" verify n1 n2 n3 n4
 
-unhurried backup - | gzip -1 | "$raftctl" restore piped --from - --skip 1000000 --node 1 --cluster piped \
+unhurried backup - | gzip -1 | "$raftctl" restore piped --from - --skip 1000 --node 1 --cluster piped \
     --members "1=$(at 5)" >out 2>err || die 'a backup is not restored from a pipe'
-says out 'from index 10010[0-9]\{5\} on'
-says out "needs --skip $(($(sed -n 's/.*continues after index \([0-9]*\).*/\1/p' out) + 1000000000))\$"
+says out "from index $(($(sed -n 's/.*as of entry \([0-9]*\) .*/\1/p' out) + 1001)) on"
+says err 'restore again without --skip'
 
 # Another restore of the same files cannot add a disk of this one.
 stop 4 && stop 1 && stop 2 && stop 3
 mkdir drill && mv n1 n2 n3 drill
-for node in 1 2; do
+for node in 1 2 3; do
     restore 0 "n$node" "$node" --from old/n1 --backup night.backup --to "$second"
     start "$node"
 done

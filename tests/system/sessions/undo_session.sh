@@ -74,10 +74,10 @@ expect 1 "$raftctl" verify --json nightly n1
 says out backup_differs
 expect 1 "$raftctl" list --files n1 --backup nightly
 
-# Restored states have no time, so only their keys tell them apart.
+# Restores of both to the same entry are different clusters.
 restore 0 twin 1 --to "$index"
-expect 1 "$raftctl" verify new2/snapshot-* twin
-says out 'keys differ'
+expect 2 "$raftctl" verify new2/snapshot-* twin
+says out 'name the directories of one cluster'
 
 # Points that the files lack, and files of two clusters. Each refusal names the cause, and its remedy is followed.
 mv n1 second

@@ -73,7 +73,7 @@ class Tool(Case):
                                               (["m1.dgraft", "--to", moment, "--backup", "backup"], "12")]):
             run(TOOL, "export", *source, f"plain{n}")
             self.assertEqual(values_in(f"plain{n}"), ["ok", *values])
-            self.assertRegex(run(TOOL, "restore", *source, f"new{n}"), r"needs --skip 2000000\d{3}")
+            self.assertRegex(run(TOOL, "restore", *source, f"new{n}"), r"continues after index 1000000\d{3} ")
             self.assertEqual(self.worker().open(f"new{n}").sql("INSERT INTO t VALUES (9)", "SELECT x FROM t"),
                              [*map(int, values), 9])
         self.assertNotIn("skipped", run(TOOL, "restore", "backup", "unskipped", "--skip", "0"))

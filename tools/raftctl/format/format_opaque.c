@@ -49,10 +49,11 @@ static struct dgraft_log_point end_of_log(const struct format_from *what, const 
 {
     struct dgraft_log_point end = state->end;
     const bool has_saved = state->summary.snapshot.index != 0;
-    const bool spans_a_skip = end.position.index - state->applied.index >= DGRAFT_RESTORE_SKIP_DEFAULT;
-    const bool drops_nothing = end.position.index == state->applied.index;
-    const bool skips = what->skip != DGRAFT_RESTORE_SKIP_NONE;
-    if (drops_nothing ? skips : has_saved || spans_a_skip) {
+    const uint64_t dropped = end.position.index - state->applied.index;
+
+    /* A clock may have skipped few indexes, but only for a program that saves. */
+    const bool spans_a_skip = dropped >= (has_saved ? INDEXES_PER_S : DGRAFT_RESTORE_SKIP_DEFAULT);
+    if (spans_a_skip || (what->skip != DGRAFT_RESTORE_SKIP_NONE && (has_saved || dropped == 0))) {
         end.position.index = state->applied.index + 1;
     }
     return end;

@@ -204,7 +204,7 @@ bool inspect_follow_run(struct inspect_follow *follow, uint64_t duration_ns)
     struct dgraft_why why = {.text = ""};
     enum dgraft_status status = inspect_follow_begin(follow, &why);
     if (status == DGRAFT_OK && !follow->json) {
-        inspect_text_batch_heading(follow->stream);
+        inspect_text_batch_heading(follow->stream, follow->commit);
     }
     while (status == DGRAFT_OK && inspect_follow_wait(follow->stream, deadline)) {
         status = inspect_follow_poll(follow, &why);

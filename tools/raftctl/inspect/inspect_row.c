@@ -2,6 +2,7 @@
 #include "inspect_row.h"
 
 #include "inspect_hint.h"
+#include "tools/common/cli/cli_column.h"
 #include "tools/common/cli/time/cli_rfc3339.h"
 
 #include <inttypes.h>
@@ -9,6 +10,8 @@
 #include <string.h>
 
 #define HINT_BYTES 120u /* of a shortened table on a terminal */
+
+#define INDEX_WIDTH 9 /* at least, in the table of batches, which then fits into 80 columns */
 
 static const char *verdict(enum dgraft_refusal refusal)
 {
@@ -75,6 +78,7 @@ void inspect_row_print_batch(FILE *stream, const struct batch_row *row)
 {
     char written[CLI_RFC3339_BYTES];
     char segment[24] = "?";
+    const int width = cli_column_width(INDEX_WIDTH, row->keep);
     if (row->segment != 0) {
         (void)snprintf(segment, sizeof segment, "%" PRIu64, row->segment);
     }
@@ -84,9 +88,9 @@ void inspect_row_print_batch(FILE *stream, const struct batch_row *row)
                       verdict((enum dgraft_refusal)row->refusal));
         return;
     }
-    (void)fprintf(stream, "  %7s %7" PRIu64 " %9" PRIu64 "  %-8s %14" PRIu64 " %5u %14" PRIu64 "  %s\n", segment,
-                  row->offset, row->number, row->mends ? "repairs" : "ok", row->keep, row->count, row->commit,
-                  cli_rfc3339(row->wall_clock_ns, written));
+    (void)fprintf(stream, "  %7s %7" PRIu64 " %9" PRIu64 "  %-8s %*" PRIu64 " %5u %*" PRIu64 "  %s\n", segment,
+                  row->offset, row->number, row->mends ? "repairs" : "ok", width, row->keep, row->count, width,
+                  row->commit, cli_rfc3339(row->wall_clock_ns, written));
 }
 
 char *inspect_hint_whole(const struct inspect_options *options, const struct dgraft_record *record,
@@ -97,9 +101,11 @@ char *inspect_hint_whole(const struct inspect_options *options, const struct dgr
     return hint == NULL ? NULL : (options->foreign ? inspect_hint_foreign : inspect_hint)(record, refusal, hint, size);
 }
 
-void inspect_text_batch_heading(FILE *stream)
+void inspect_text_batch_heading(FILE *stream, dgraft_index last)
 {
-    (void)fprintf(stream, "%s\n", BATCHES_HEADING);
+    const int width = cli_column_width(INDEX_WIDTH, last);
+    (void)fprintf(stream, "  segment  offset     batch  verdict  %*s count %*s  written\n", width, "keep", width,
+                  "commit");
 }
 
 void inspect_text_batch(FILE *stream, const char *path, const struct dgraft_batch *batch)

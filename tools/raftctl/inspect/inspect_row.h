@@ -9,7 +9,6 @@
 #define SLOTS_HEADING     "  slot   offset  verdict      save         term  vote  generation  node"
 #define SNAPSHOTS_HEADING "           index        term  verdict         bytes            digest"
 #define SEGMENTS_HEADING  "       segment  verdict        bytes  first batch    first index     chain"
-#define BATCHES_HEADING   "  segment  offset     batch  verdict            keep count         commit  written"
 #define RECORDS_HEADING                                                                                                \
     "           index        term  time                         kind         tag    length  status       payload"
 

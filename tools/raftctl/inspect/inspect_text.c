@@ -308,7 +308,8 @@ static void print_pass(struct view *view, const char *path, struct dgraft_inspec
 static void print_batches(struct view *view, const char *path)
 {
     const uint64_t omitted = dgraft_sub_or_zero(view->batches, view->batch_capacity);
-    (void)fprintf(view->stream, "\nbatches (%" PRIu64 ")\n%s\n", view->batches, BATCHES_HEADING);
+    (void)fprintf(view->stream, "\nbatches (%" PRIu64 ")\n", view->batches);
+    inspect_text_batch_heading(view->stream, view->batches != 0 ? batch_row_at(view, view->batches - 1)->keep : 0);
     if (omitted != 0 && view->options->rows == INSPECT_ROWS_ALL) {
         print_pass(view, path, (struct dgraft_inspect_visitor){.batch = stream_batch});
         return;

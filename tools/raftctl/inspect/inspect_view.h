@@ -71,7 +71,7 @@ bool inspect_show_text(FILE *stream, struct dgraft_fs *fs, const char *path, con
 bool inspect_show_json(FILE *stream, struct dgraft_fs *fs, const char *path, const struct inspect_options *options);
 
 /* Print one batch or record as a row of the tables for people, or as an object. */
-void inspect_text_batch_heading(FILE *stream);
+void inspect_text_batch_heading(FILE *stream, dgraft_index last);
 void inspect_text_batch(FILE *stream, const char *path, const struct dgraft_batch *batch);
 void inspect_text_record(FILE *stream, const struct inspect_options *options, const struct dgraft_record *record,
                          enum dgraft_refusal refusal, enum inspect_status status);

@@ -212,7 +212,7 @@ static void summarize_slot(void *context, const char *path, const struct dgraft_
 {
     struct log_summary *summary = context;
     (void)path;
-    if (slot->refusal == DGRAFT_ACCEPT && slot->inherited != 0) {
+    if (slot->refusal == DGRAFT_ACCEPT && slot->inherited > summary->inherited) {
         summary->inherited = slot->inherited;
     }
 }

@@ -181,11 +181,26 @@ static verify_set guards_of(const struct merge *merge, verify_set holders)
     return guards;
 }
 
+/* Members are restored to different indexes with the same state. Returns those that end before the current range, if
+ * another one has only skipped it. */
+static verify_set restored_earlier(const struct merge *merge)
+{
+    verify_set earlier = 0;
+    dgraft_index skipped = 0;
+    for (unsigned i = 0; i < merge->report->count; i++) {
+        const struct verify_replica *replica = &merge->report->replicas[i];
+        const dgraft_index end = dgraft_max(replica->summary.last.index, replica->summary.snapshot.index);
+        earlier |= replica->inherited != 0 && end < merge->first && !in(merge->lost, i) ? bit(i) : 0;
+        skipped = dgraft_max(replica->inherited, skipped);
+    }
+    return merge->last <= skipped ? earlier : 0;
+}
+
 /* Committed entries must be on a majority. */
 static void cover(struct merge *merge, verify_set holders)
 {
     const struct verify_report *report = merge->report;
-    holders |= merge->snapshots | merge->gone;
+    holders |= merge->snapshots | merge->gone | restored_earlier(merge);
     if (merge->first > report->commit || verify_has_only_archives(report) || verify_decides(report, holders, 0)) {
         end(merge, &merge->covered, verify_report_covered);
         return;

@@ -68,6 +68,15 @@ char *verify_names(const struct verify_report *report, verify_set set, char *tex
     return text;
 }
 
+static void on_slot(void *context, const char *path, const struct dgraft_state_slot *slot)
+{
+    struct verify_replica *replica = context;
+    (void)path;
+    if (slot->refusal == DGRAFT_ACCEPT && slot->inherited > replica->inherited) {
+        replica->inherited = slot->inherited;
+    }
+}
+
 static void on_snapshot(void *context, const char *path, const struct dgraft_snapshot_header *header)
 {
     struct verify_replica *replica = context;
@@ -78,7 +87,7 @@ static void on_snapshot(void *context, const char *path, const struct dgraft_sna
 
 static enum dgraft_status open_one(struct verify_replica *replica, struct dgraft_fs *fs, struct dgraft_why *why)
 {
-    const struct dgraft_inspect_visitor visitor = {.context = replica, .snapshot = on_snapshot};
+    const struct dgraft_inspect_visitor visitor = {.context = replica, .state_slot = on_slot, .snapshot = on_snapshot};
     dgraft_walk_close(replica->walk);
     replica->snapshot_path[0] = '\0';
     if (dgraft_origin_read(fs, replica->path, &replica->origin, why) != DGRAFT_OK) {

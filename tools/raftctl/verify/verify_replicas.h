@@ -17,6 +17,7 @@ struct verify_replica {
     char snapshot_path[1024];      /* "": none */
     struct dgraft_verdict verdict; /* from an earlier reading than `summary` */
     uint64_t origin;               /* fingerprint of the state that it was restored with; 0: none */
+    dgraft_index inherited;        /* the last index that a restore has given it; 0: none */
     bool backup;                   /* a snapshot file or a folder of an archive, which stand for no node */
     bool archive;                  /* such a folder */
     bool counts;                   /* its node is a member, and this is the member's disk */

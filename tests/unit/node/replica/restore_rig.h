@@ -23,7 +23,7 @@ static const uint8_t no_bookmark[DGRAFT_REPLICA_BOOKMARK_BYTES];
 static inline void note_line(void *state, const char *line)
 {
     (void)state;
-    (void)snprintf(strstr(line, "are skipped") != NULL ? skip_line : last_line, sizeof last_line, "%s", line);
+    (void)snprintf(strstr(line, "continues after index") != NULL ? skip_line : last_line, sizeof last_line, "%s", line);
     const char *name = strstr(line, "old/replaced-");
     if (name != NULL) {
         (void)snprintf(copy_path, sizeof copy_path, "%.*s", (int)strcspn(name, " "), name);

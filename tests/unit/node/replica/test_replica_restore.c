@@ -44,8 +44,8 @@ Test(replica_restore, skips_indexes_and_terms_unless_it_is_told_not_to)
     make_old("rr");
     const struct dgraft_position old = read_directory("old").end.position;
     expect_restored(from_old, 2);
-    cr_assert(strstr(skip_line, "of 20000000") != NULL, "%s", skip_line);
-    cr_assert_eq(read_directory("new").base, old.index + 1000000000);
+    cr_assert(skip_line[0] != '\0' && strstr(skip_line, "`skip`") == NULL, "%s", skip_line);
+    cr_assert_gt(read_directory("new").base, old.index + 1000000000);
     cr_assert_gt(read_directory("new").end.position.term, old.term + 1000000);
 
     db = (struct database){.batch = 0};
@@ -61,9 +61,10 @@ Test(replica_restore, lets_several_members_begin_only_above_their_bookmarks)
     expect_restored(from_old, 2);
     options.directory = "newer";
     options.members = TWO_MEMBERS;
-    expect_untouched((struct dgraft_replica_source){.from_state = true, .version = 1}, "`skip`");
-    cr_assert(try_restore((struct dgraft_replica_source){.from_state = true, .version = 1, .skip = 2000000000}), "%s",
-              why);
+    const dgraft_index used = read_directory("new").applied.index;
+    expect_untouched((struct dgraft_replica_source){.from_state = true, .version = 1, .skip = 2000000000}, "`skip`");
+    cr_assert(try_restore((struct dgraft_replica_source){.from_state = true, .version = 1}), "%s", why);
+    cr_assert_gt(read_directory("newer").base, used);
 }
 
 Test(replica_restore, checks_the_directory_before_it_touches_the_state)

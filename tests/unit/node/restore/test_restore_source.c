@@ -139,7 +139,7 @@ static uint64_t restore(const char *path, const char *directory, uint64_t *origi
     cr_assert_eq(
         dgraft_inspect(dgraft_fs_posix(), directory, &(struct dgraft_inspect_visitor){.context = NULL}, &made, &why),
         DGRAFT_OK);
-    cr_assert_eq(made.snapshot.index, applied.index + DGRAFT_RESTORE_SKIP_DEFAULT, "it continues what was loaded");
+    cr_assert_eq(made.snapshot.term, applied.term, "it continues what was loaded");
     return fingerprint;
 }
 

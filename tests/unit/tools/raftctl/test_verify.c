@@ -1,12 +1,18 @@
 /* raftctl verify over directories of three nodes, in memory: what it finds, beside what was done to them. */
+#include "tests/support/temp_directory.h"
 #include "tests/unit/storage/memory_fs.h"
 #include "tests/unit/tools/directory_rig.h"
+#include "tools/common/kv/kv_owner.h"
+#include "tools/common/kv/kv_snapshot.h"
+#include "tools/common/kv/kv_store.h"
 #include "tools/raftctl/verify/verify_replicas.h"
 
 #include <criterion/criterion.h>
+#include <dgraft/restore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 enum { SEEN_MAX = 64 };
 static const char *const paths[] = {"n1", "n2", "n3"};
@@ -359,4 +365,42 @@ Test(verify, nodes_that_lack_entries_unknowingly_are_not_to_be_started)
     cr_assert_not_null(finding);
     cr_assert_not_null(strstr(finding->remedy, "start none"), "%s", finding->remedy);
     memory_fs_free(memory);
+}
+
+static void restore_with_value(const char *directory, const char *value)
+{
+    struct dgraft_why why;
+    struct kv *kv = kv_new();
+    const struct kv_pair pair = {
+        .key = (const uint8_t *)"price", .key_bytes = 5, .value = (const uint8_t *)value, .value_bytes = 1};
+    const struct dgraft_state_machine machine = kv_machine(kv);
+    const struct dgraft_restore what = {.directory = directory,
+                                        .cluster = "again",
+                                        .members = "1=127.0.0.1:7001",
+                                        .node = 1,
+                                        .machine = &machine,
+                                        .origin = 1,
+                                        .program = KV_PROGRAM,
+                                        .skip = DGRAFT_RESTORE_SKIP_NONE};
+    cr_assert(kv_items_put(kv->items, &pair));
+    cr_assert_eq(dgraft_restore(&what, &why), DGRAFT_OK, "%s", why.text);
+    kv_free(kv);
+}
+
+Test(verify, finds_a_backup_with_other_keys_at_the_same_entry)
+{
+    static const char *const files[] = {"one/snapshot-0000000000000001-0000000000000001", "other"};
+    static struct seen seen = {.report = {.finding = on_finding, .context = &seen}};
+    char room[] = "/tmp/dgraft-verify-XXXXXX";
+    temp_directory_make(room);
+    cr_assert_eq(chdir(room), 0);
+    restore_with_value("one", "1");
+    restore_with_value("other", "2");
+    cr_assert_eq(verify_open(&seen.report, dgraft_fs_posix(), files, 2, &seen.why), VERIFY_FINE, "%s", seen.why.text);
+    verify_judge(&seen.report);
+    verify_close(&seen.report);
+    temp_directory_remove(room);
+
+    const struct verify_finding *finding = only(&seen, VERIFY_BACKUP_DIFFERS);
+    cr_assert(finding != NULL && strstr(seen.texts[finding - seen.findings], "has another value") != NULL);
 }

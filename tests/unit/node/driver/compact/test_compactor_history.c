@@ -508,12 +508,22 @@ static void restore_once(void)
     rig_open(&cluster, 3, 0, 0, 700);
     start_restored(1);
     start_restored(2);
-    rig_commit(&cluster, 5);
     start_restored(3);
+    rig_commit(&cluster, 5);
     cr_assert(rig_settled(&cluster, 2000));
     rig_run(&cluster, 500);
     rig_found_again(&cluster, 1);
     rig_found_again(&cluster, 2);
+}
+
+/* Node 3 only reports where it begins, and is then gone. */
+static void elect_without_third(void)
+{
+    for (dgraft_node_id id = 1; id <= 3; id++) {
+        start_restored(id);
+    }
+    rig_run(&cluster, 20);
+    rig_kill(&cluster, 3, NULL, NULL);
 }
 
 TestSuite(second_restore, .init = restore_once, .fini = close_cluster);
@@ -528,14 +538,22 @@ Test(second_restore, does_not_outvote_a_member_of_the_first)
     }
 }
 
+static bool keep_all(void *context, size_t which)
+{
+    (void)context, (void)which;
+    return true;
+}
+
 Test(second_restore, exchanges_nothing_with_the_first)
 {
     const dgraft_index last = rig_status(&cluster, 3).core.last.index;
-    rig_kill(&cluster, 3, NULL, NULL);
-    start_restored(1);
-    start_restored(2);
+    struct memory_fs *old_disk = memory_fs_crash(cluster.nodes[3].disk, keep_all, NULL);
+    rig_found_again(&cluster, 3);
     cluster.proposed = 0;
+    elect_without_third();
     rig_commit(&cluster, 20);
+    memory_fs_free(cluster.nodes[3].disk);
+    cluster.nodes[3].disk = old_disk;
     MUST(rig_start(&cluster, 3, &why));
     rig_run(&cluster, 3000);
     cr_assert(rig_status(&cluster, 3).core.last.index == last && rig_status(&cluster, 3).core.leader == 0);
@@ -546,8 +564,7 @@ Test(second_restore, exchanges_nothing_with_the_first)
 Test(restored_cluster, shows_its_fingerprint_on_a_member_that_has_joined, .fini = close_cluster)
 {
     rig_open(&cluster, 3, 0, 0, 700);
-    start_restored(1);
-    start_restored(2);
+    elect_without_third();
     rig_commit(&cluster, 5);
     const uint64_t fingerprint = dgraft_driver_fingerprint(cluster.nodes[1].driver);
     struct rig_node *node = &cluster.nodes[3];
