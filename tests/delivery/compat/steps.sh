@@ -86,6 +86,46 @@ upgrade_forgetful_program() {
     stop 1 2 3
 }
 
+put_index() { # KEY
+    patiently raftctl status --wait
+    raftctl put "$1" value | grep -o '[0-9]*$'
+}
+
+restore_all() { # BIN
+    local node
+    check_and_stop TERM 1 2 3
+    for node in 1 2 3; do
+        rm -r n$node
+        "$1/raftctl" restore n$node --from nightly --cluster again --node $node --members "$(members 3)" >restore.out
+        start_version $node "$1"
+    done
+}
+
+# A cluster that the release has restored is upgraded member by member, and then restored twice from the same backup.
+restore_again() {
+    local node before index
+    rm -rf n1 n2 n3
+    found 3 "$old/bin"
+    put_index first >/dev/null
+    "$old/bin/raftctl" backup nightly >backup.out
+    restore_all "$old/bin"
+    before=$(put_index restored)
+    for node in 1 2 3 restore restore; do
+        if [ $node = restore ]; then
+            restore_all "$new/bin"
+        else
+            check_and_stop TERM $node
+            start_version $node "$new/bin"
+        fi
+        index=$(put_index "after-$node")
+        [ "$index" -gt "$before" ] || die "the index has fallen from $before to $index"
+        [ "$(raftctl get first)" = value ] || die 'the data of the backup is missing'
+        before=$index
+    done
+    check_and_stop TERM 1 2 3
+}
+
 upgrade_without_key
 upgrade_forgetful_program
+restore_again
 echo 'every step is needed, and is enough'
