@@ -52,6 +52,18 @@ check_restored() {
     jq -e 'all(.servers[].status; .commit > 1000000)' status.json >/dev/null || die 'the indexes do not continue'
 }
 
+# The release has made node 1 of the backup, with a log that counts from entry 1. Its other members never existed.
+check_backup() {
+    DGRAFT_SERVERS=$(servers 1)
+    start_version 1 "$prefix/bin" --spares 1
+    patiently raftctl get --local files/large
+    raftctl get --local files/large | cmp - files/large || die 'node 1 has another value'
+    raftctl list --local | sort | diff - <(find files -type f | sort) || die 'node 1 has other keys'
+    stop TERM 1
+    mv n1 stored-old
+    restore format 1 2 3
+}
+
 # had_value INDEX_FILE VALUE [SOURCE]: a restore of n1, or of SOURCE, to that index gives the key `point` this value.
 had_value() {
     mv n1 stored-old
@@ -238,7 +250,7 @@ check() {
     joined) cluster 4 && patiently whole 4 ;;
     five) cluster 5 && patiently whole 5 ;;
     copy) restore format 1 2 3 ;;
-    backup) restore format 2 3 ;; # with node 1, which the release made of it
+    backup) check_backup ;;
     keys)
         raftctl key show stored-cluster.key | diff stored-numbers - || die 'the keys have other numbers'
         cluster 1 --key stored-cluster.key
