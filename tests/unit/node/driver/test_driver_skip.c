@@ -260,23 +260,34 @@ Test(first_start, snapshot_of_a_later_member_stays_inherited_after_a_power_failu
     }
 }
 
-Test(first_start, member_that_is_restored_after_the_election_acknowledges_nothing)
+static void restore_third_after(uint64_t ms)
 {
     later_by[2] = CLOCK_INDEX;
     restore_cluster(3, DGRAFT_RECORD_TAG_DROPPED);
     rig_start_all(&cluster);
-    cluster.nodes[3].stalls = true;
-    cr_assert_eq(rig_lead(&cluster), 2);
+    rig_run(&cluster, 20);
     rig_found_again(&cluster, 3);
-    rig_run(&cluster, 2000);
-
     later_by[3] = CLOCK_INDEX + 500;
-    cluster.nodes[3].stalls = false;
     restore_node(3, DGRAFT_RECORD_TAG_DROPPED);
+    cr_assert_eq(rig_lead(&cluster), 2);
+    rig_run(&cluster, ms);
+
     MUST(rig_start(&cluster, 3, &why));
-    rig_run(&cluster, 3000);
+    for (unsigned i = 0; i < 3000; i++) {
+        rig_run(&cluster, 1);
+        cr_assert_eq(rig_status(&cluster, 3).core.leader, 0);
+    }
     cr_assert(cluster.nodes[3].driver->peers.candidacy.has_warned_of_leader);
-    cr_assert_eq(rig_status(&cluster, 3).core.leader, 0);
+}
+
+Test(first_start, member_that_is_restored_just_after_the_election_follows_no_leader)
+{
+    restore_third_after(0);
+}
+
+Test(first_start, member_that_is_restored_long_after_the_election_follows_no_leader)
+{
+    restore_third_after(2000);
 }
 
 Test(first_start, warns_of_a_member_that_began_far_ahead_of_the_clock)
