@@ -411,6 +411,7 @@ enum dgraft_status dgraft_storage_take_over(struct dgraft_storage *storage, stru
     storage->upgraded = recovery->slot.upgraded;
     storage->saved_upgraded = storage->upgraded;
     storage->inherited = recovery->slot.inherited;
+    storage->may_be_ahead = recovery->slot.may_be_ahead;
     storage->forgot = recovery->forgot;
     storage->term = recovery->choice.term;
     storage->vote = recovery->choice.vote;

@@ -40,6 +40,8 @@ static inline void dgraft_log_point_raise(struct dgraft_log_point *point, struct
 struct restore_start {
     struct dgraft_position position; /* the last index that it inherits, and its first term */
     dgraft_index now;                /* the index of its clock's time; 0: the clock is not set */
+    dgraft_index written;            /* the same for the log time of the files */
+    bool may_be_ahead;               /* of other voters, which read their own clocks */
     bool awaits_voters;              /* it is a learner, and leaves the skipping to them */
 };
 

@@ -45,16 +45,20 @@ struct dgraft_position dgraft_restore_fixed_start(const struct dgraft_restore *w
     return skip_after(dgraft_restore_end(what).position, fixed_skip(what));
 }
 
-/* A list that cannot be parsed is refused when the directory is made. */
-static bool is_learner(const struct dgraft_restore *what)
+/* Returns none if the list cannot be parsed. That is refused when the directory is made. */
+static dgraft_node_set voters_of(const struct dgraft_restore *what)
 {
     struct dgraft_members members;
     char why[DGRAFT_WHY_BYTES];
+    dgraft_node_set voters = 0;
     if (what->members == NULL || dgraft_members_parse(what->members, &members, why, sizeof why) != DGRAFT_OK) {
-        return false;
+        return 0;
     }
-    const struct dgraft_member *member = dgraft_members_find(&members, what->node);
-    return member != NULL && (member->roles & DGRAFT_MEMBER_LEARNER) != 0;
+
+    for (uint32_t i = 0; i < members.count; i++) {
+        voters |= (members.items[i].roles & DGRAFT_MEMBER_LEARNER) == 0 ? dgraft_node_set_of(members.items[i].id) : 0;
+    }
+    return voters;
 }
 
 /* If the clock is ahead of the files, nothing is added to it. Otherwise a restore soon after this one would not begin
@@ -80,7 +84,8 @@ struct restore_start dgraft_restore_start(const struct node_system *system, cons
     }
 
     /* A learner cannot lead, so nobody could if it were the furthest. */
-    start.awaits_voters = is_learner(what);
+    const dgraft_node_set voters = voters_of(what);
+    start.awaits_voters = !dgraft_node_id_valid(what->node) || !dgraft_node_set_has(voters, what->node);
     if (start.awaits_voters) {
         start.position = skip_after(end.position, SKIP_MIN);
         return start;
@@ -88,6 +93,8 @@ struct restore_start dgraft_restore_start(const struct node_system *system, cons
 
     dgraft_log_point_raise(&end, used, 0);
     start.position = start_of_voter(end.position, start.now);
+    start.written = index_of_time(end.log_time_ns);
+    start.may_be_ahead = dgraft_node_set_count(voters) > 1;
     return start;
 }
 
@@ -109,6 +116,12 @@ const char *dgraft_restore_describe_start(const struct restore_start *start, con
             ". That is ahead of this machine's clock: check the clock. Until it has caught up, a restore from "
             "an earlier cluster's files needs %s%" PRIu64,
             option, position.index + DGRAFT_RESTORE_SKIP_DEFAULT);
+    } else if (start->written > start->now + CLOCK_ERROR_INDEXES) {
+        (void)snprintf(
+            text + used, RESTORE_START_TEXT_BYTES - (size_t)used,
+            ". WARNING: this machine's clock is %" PRIu64 " s before the time of the files' last entry. If "
+            "the clock is wrong, an earlier restore may have given out higher indexes: set it, and restore again",
+            (start->written - start->now) / INDEXES_PER_S);
     }
     return text;
 }

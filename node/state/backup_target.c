@@ -8,7 +8,7 @@
 #include <errno.h>
 #include <inttypes.h>
 
-/* Only the header is read, so a large file takes no time, and a damaged one counts, too: some of it may be saved. */
+/* Only the header is read, so a large file takes no time, and one that is damaged further on counts, too. */
 static bool read_index(const struct backup_target *target, dgraft_index *index, struct dgraft_why *why)
 {
     uint8_t block[DGRAFT_BLOCK_BYTES];
@@ -50,8 +50,8 @@ enum backup_fate dgraft_backup_target_judge(const struct backup_target *target, 
 
     (void)dgraft_why_set(why, DGRAFT_STATUS_CONFIG,
                          "%.200s is kept, because it goes up to entry %" PRIu64 ", and the new backup only to entry "
-                         "%" PRIu64 ". If the cluster has lost data, restore that file. Otherwise move it away, or "
-                         "name another file",
+                         "%" PRIu64 ". If the cluster has lost its data, restore that file. If you have replaced the "
+                         "cluster on purpose, move the file away",
                          target->path, now, index);
     return BACKUP_IS_REFUSED;
 }

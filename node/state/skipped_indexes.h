@@ -13,6 +13,9 @@
 
 #define INDEXES_PER_S 1000000u
 
+/* Clocks that are further apart than so many indexes are worth a warning. */
+#define CLOCK_ERROR_INDEXES (UINT64_C(60) * INDEXES_PER_S)
+
 /* Returns the microseconds since 2026, or 0 for a clock that is not set. No cluster has a higher index, unless it has
  * averaged a million entries a second. */
 static inline dgraft_index index_of_time(uint64_t wall_ns)

@@ -82,11 +82,14 @@ uint32_t dgraft_slot_of_version(uint64_t version)
 }
 
 /* How many bytes of a slot may be used, by the version of its format. */
-static const size_t slot_used_bytes[DGRAFT_STATE_VERSION + 1] = {0, 128, 160, 176, 176, 184};
+static const size_t slot_used_bytes[DGRAFT_STATE_VERSION + 1] = {0, 128, 160, 176, 176, 184, 188};
 
 /* Returns the oldest version of the format that can hold a slot's values. */
 static uint16_t slot_format(const struct dgraft_state_slot *slot)
 {
+    if (slot->may_be_ahead) {
+        return 6;
+    }
     if (slot->inherited != 0) {
         return 5;
     }
@@ -119,6 +122,7 @@ void dgraft_slot_encode(const struct dgraft_state_slot *slot, uint8_t out[DGRAFT
     dgraft_put_u32(out + 164, slot->upgraded ? 1 : 0);
     dgraft_put_u64(out + 168, slot->birth);
     dgraft_put_u64(out + 176, slot->inherited);
+    dgraft_put_u32(out + 184, slot->may_be_ahead ? 1 : 0);
     block_finish(state_magic, slot_format(slot), out);
 }
 
@@ -153,6 +157,7 @@ void dgraft_slot_decode(const uint8_t *bytes, size_t size, uint32_t number, stru
     out->joined = joined == 1;
     out->birth = dgraft_get_u64(bytes + 168);
     out->inherited = dgraft_get_u64(bytes + 176);
+    out->may_be_ahead = dgraft_get_u32(bytes + 184) == 1;
     out->upgraded = dgraft_get_u32(bytes + 164) == 1;
     const bool named = get_name(bytes + 64, &out->identity);
     if (!named || out->version == 0 || out->version > INT64_MAX ||

@@ -14,7 +14,7 @@
 #define DGRAFT_BATCH_HEADER_BYTES 128u
 #define DGRAFT_SNAPSHOT_VERSION   1u
 #define DGRAFT_SEGMENT_VERSION    2u /* the version that is written; version 1 is read, too */
-#define DGRAFT_STATE_VERSION      5u /* the newest version; each slot is written in the oldest one that can hold it */
+#define DGRAFT_STATE_VERSION      6u /* the newest version; each slot is written in the oldest one that can hold it */
 
 #define DGRAFT_BATCH_MAGIC UINT32_C(0x74626764) /* "dgbt" */
 

@@ -88,7 +88,8 @@ static bool same_save(const struct dgraft_state_slot *a, const struct dgraft_sta
 {
     return a->version == b->version && a->term == b->term && a->vote == b->vote && a->generation == b->generation &&
            a->batch == b->batch && dgraft_position_equal(a->floor, b->floor) && a->successor == b->successor &&
-           a->joined == b->joined && a->birth == b->birth && a->upgraded == b->upgraded && a->inherited == b->inherited;
+           a->joined == b->joined && a->birth == b->birth && a->upgraded == b->upgraded &&
+           a->inherited == b->inherited && a->may_be_ahead == b->may_be_ahead;
 }
 
 enum dgraft_state_verdict dgraft_decide_state(const struct dgraft_state_slot slots[DGRAFT_STATE_SLOTS], uint32_t *best,

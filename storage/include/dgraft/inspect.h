@@ -51,6 +51,7 @@ struct dgraft_state_slot {
     bool upgraded; /* the command version was raised: see dgraft_storage_note_upgrade */
     /* The last index that a restored cluster took over from the old one; 0: not recorded. */
     dgraft_index inherited;
+    bool may_be_ahead; /* see struct dgraft_storage_write */
 };
 
 /* The header of a segment, which is one file of the log. */

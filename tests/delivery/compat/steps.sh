@@ -97,11 +97,13 @@ restore_all() { # BIN
     for node in 1 2 3; do
         rm -r n$node
         "$1/raftctl" restore n$node --from nightly --cluster again --node $node --members "$(members 3)" >restore.out
+        [ "$1" = "$old/bin" ] || refuses 'newer version' timeout 20 "$old/bin/raftd" n$node
         start_version $node "$1"
     done
 }
 
 # A cluster that the release has restored is upgraded member by member, and then restored twice from the same backup.
+# The release refuses those directories until their cluster has begun.
 restore_again() {
     local node before index
     rm -rf n1 n2 n3
@@ -122,6 +124,10 @@ restore_again() {
         [ "$(raftctl get first)" = value ] || die 'the data of the backup is missing'
         before=$index
     done
+
+    check_and_stop TERM 1 2 3
+    for node in 1 2 3; do start_version $node "$old/bin"; done
+    [ "$(put_index back)" -gt "$before" ] || die 'the release does not continue the restored cluster'
     check_and_stop TERM 1 2 3
 }
 

@@ -131,3 +131,22 @@ says advice 'keep it running, and save its memory to a new file with --force'
 expect 0 "$raftctl" backup last --force
 says out '^last: 1 key,'
 expect 0 "$raftctl" restore saved --from last --accept-suspect --cluster again --node 1 --members "1=$(at 8)"
+
+# Two members differ, and nobody can say which is right. Their backup is written, but replaces no other.
+stop KILL 3
+rm -r n1 n2
+for node in 1 2; do
+    expect 0 "$raftctl" format n$node --cluster pair --node $node --members "1=$(at 1),2=$(at 2)"
+done
+start 1
+start_odd 2 skips
+DGRAFT_SERVERS=$(servers 1 2)
+expect 0 "$raftctl" put b 1
+expect 0 "$raftctl" backup good
+cp good good.before
+expect 0 "$raftctl" delete b
+for node in 1 2; do until_says 'gives no answers' cat n$node.err; done
+expect 1 "$raftctl" backup good
+cmp -s good good.before || die 'a disputed state has replaced a backup'
+expect 3 "$raftctl" backup disputed
+expect 0 "$raftctl" inspect disputed

@@ -104,3 +104,10 @@ expect 0 "$raftctl" log n6 --since 2020-01-01
 says err 'ahead of the clock'
 start 6 --listen "$(at 6)"
 stop 6
+
+# The stored example of `state` 6: one of two voters, restored by the clock and never started.
+tar xf "$here/stored/unbegun.tar.xz"
+expect 0 "$raftctl" inspect n7
+start 7 --listen "$(at 7)"
+until_says '^hello$' "$raftctl" get --local greeting --servers "$(at 7)"
+stop 7

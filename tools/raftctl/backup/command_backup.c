@@ -231,6 +231,15 @@ static bool store_backup(struct backup *backup)
         return false;
     }
 
+    if (backup->is_in_doubt && older.before != 0 && !backup->force) {
+        (void)dgraft_why_set(
+            &why, DGRAFT_STATUS_DAMAGED,
+            "%.300s is kept, because the members' states differ, and no majority is known to have this "
+            "one: see `raftctl status`, or name a new file",
+            backup->target);
+        return print_refusal(backup, &why);
+    }
+
     const enum backup_fate fate = dgraft_backup_target_judge(&older, backup->contents.index, &why);
     if (fate == BACKUP_IS_REFUSED) {
         return print_refusal(backup, &why);
@@ -265,7 +274,7 @@ const struct argp command_backup_argp = {
     "Exit code: 0 done, 1 failed, 2 wrong use, 3 FILE is written, but may lack confirmed writes or hold a disputed "
     "state.\n"
     "If FILE is -, the backup is first checked in $TMPDIR, which needs space for it. It then goes to standard output, "
-    "and the summary to standard error.\n"
+    "and the summary to standard error. Nothing then protects an older file, and a pipe may hide the exit code.\n"
     "`raftctl restore` makes a new cluster from a backup, and `raftctl list --files FILE` shows raftd's keys in it.\n\n"
     "Examples:\n"
     "  raftctl backup demo.backup --timeout 2m --servers 127.0.0.1:7001\n"

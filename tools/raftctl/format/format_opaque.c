@@ -7,7 +7,6 @@
 #include "format_spool.h"
 #include "node/state/skipped_indexes.h"
 #include "tools/common/cli/cli_escape.h"
-#include "tools/common/cli/cli_stub.h"
 #include "tools/common/point/point_report.h"
 #include "tools/raftctl/common/point_options.h"
 #include "tools/raftctl/input/input_files.h"
@@ -83,9 +82,6 @@ static enum dgraft_status make_directory(const struct format_from *what, struct 
                                      .version = state->version,
                                      .continues = state->end,
                                      .skip = what->skip};
-    if (what->skip == 0 && strcmp(spool->program.name, CLI_STUB_PROGRAM) == 0) {
-        restore.skip = DGRAFT_RESTORE_SKIP_DEFAULT; /* as `dgraft-sqlite restore` does */
-    }
 
     log->start = dgraft_restore_start(dgraft_system_posix(), &restore, state->end.position);
     if (state->summary.snapshot.index == 0 && !spool->has_state) {

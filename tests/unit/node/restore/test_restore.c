@@ -260,6 +260,18 @@ Test(restore, begins_at_the_clock_unless_that_is_behind_the_files)
     }
 }
 
+Test(restore, warns_of_a_clock_before_the_last_entry)
+{
+    char text[RESTORE_START_TEXT_BYTES];
+    const struct dgraft_restore what = {
+        .members = INITIAL_MEMBERS, .node = 1, .continues = {{50, 3}, YEAR_2026_NS + YEAR_US * 1000}};
+    for (uint64_t behind_s = 30; behind_s <= 90; behind_s += 60) {
+        const struct node_system system = system_at(YEAR_US - behind_s * 1000000);
+        const struct restore_start start = dgraft_restore_start(&system, &what, what.continues.position);
+        cr_assert_eq(strstr(dgraft_restore_describe_start(&start, "", text), "set it") != NULL, behind_s > 60);
+    }
+}
+
 Test(restore, refuses_a_clock_that_would_use_up_the_indexes)
 {
     struct state state = {.text = ""};
