@@ -7,13 +7,13 @@
 
 #include <dgraft/types.h>
 
-/* A restore skips one term for so many indexes, because a node that joins accepts no term above 2^43 (receive.c). A
+/* A restore skips one term per 1,000 indexes, because a node that joins accepts no term above 2^43 (receive.c). A
  * program that cannot save skips one index, with a no-op. */
 #define INDEXES_PER_TERM 1000u
 
 #define INDEXES_PER_S 1000000u
 
-/* Clocks that are further apart than so many indexes are worth a warning. */
+/* Clocks that are further apart than a minute are worth a warning. */
 #define CLOCK_ERROR_INDEXES (UINT64_C(60) * INDEXES_PER_S)
 
 /* Returns the microseconds since 2026, or 0 for a clock that is not set. No cluster has a higher index, unless it has

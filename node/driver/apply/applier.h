@@ -57,8 +57,7 @@ struct apply_checkpoints {
     struct saved_digest loaded; /* of the snapshot that was just loaded, until it is checked */
     dgraft_index load_differs;
     dgraft_index diverged_from; /* `wrong_from` in the status */
-    dgraft_index
-        disputed_from; /* a disputed state may be wrong from here on; 0: there is none, or the state has diverged */
+    dgraft_index disputed_from; /* a disputed state may be wrong from here on; 0: not disputed */
     struct dgraft_difference logged[ASPECT_TOTAL];
     struct comparison comparison;
 };

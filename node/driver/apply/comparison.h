@@ -26,7 +26,7 @@ struct compared_member {
 /* A difference from trusted voters, about which no majority has said who is right. Unlike the difference, it outlasts
  * their restarts: this node's state may be the wrong one. */
 struct dispute {
-    dgraft_node_set with;         /* 0: there is none */
+    dgraft_node_set with;         /* 0: no dispute */
     dgraft_index first;           /* this node's state may be wrong from this entry on */
     struct dgraft_checkpoint own; /* at which it began */
 };
@@ -59,7 +59,7 @@ void dgraft_comparison_keep_members(struct comparison *comparison, dgraft_node_s
 void dgraft_comparison_judge(struct comparison *comparison, dgraft_node_id self, dgraft_node_set members,
                              dgraft_time_ns now_ns);
 
-/* Returns the aspect of the dispute that began first; ASPECT_TOTAL: there is none. */
+/* Returns the aspect of the dispute that began first, or ASPECT_TOTAL if nothing is disputed. */
 enum comparison_aspect dgraft_comparison_disputed(const struct comparison *comparison);
 
 /* Writes a sentence about a difference. */

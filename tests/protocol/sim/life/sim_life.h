@@ -276,7 +276,7 @@ bool sim_life_restore(struct sim_life_world *world, uint32_t size);
 void sim_life_draw_restore_clocks(struct sim_life_world *world, uint32_t size);
 /* Which cluster's indexes the source of a restore shows. */
 enum sim_life_skip { SIM_LIFE_SKIPS_NOTHING, SIM_LIFE_SKIPS_FROM_LAST, SIM_LIFE_SKIPS_FROM_OLDER };
-/* Sets the fence for so many members that were just restored. */
+/* Sets the fence after `size` members were restored. */
 void sim_life_set_fence(struct sim_life_world *world, uint32_t size, enum sim_life_skip skip);
 
 #endif
