@@ -9,8 +9,8 @@
 #include "parts.h"
 
 /* Terms that are further above this node's own are ignored. No election can have produced one: at a thousand elections
- * a second it would take 278 years, and a restore skips no more than that. Without a key anybody can send such a term, and after the highest one no node could
- * campaign. */
+ * a second it would take 278 years, and a restore skips no more than that. Without a key anybody can send such a term,
+ * and after the highest one no node could campaign. */
 #define TERM_LEAP_MAX (UINT64_C(1) << 43)
 
 /* Returns whether a sound node could have sent a message with this term. */

@@ -1,5 +1,5 @@
-/* Keeps a backup from replacing one that reaches further. A cluster that has lost its disks begins again at entry 1, and
- * looks like the old one in all else. A restored cluster passes, because it skips indexes. */
+/* Keeps a backup from replacing one that reaches further. A cluster that has lost its disks begins again at entry 1,
+ * and looks like the old one in all else. A restored cluster passes, because it skips indexes. */
 #ifndef DGRAFT_NODE_BACKUP_TARGET_H
 #define DGRAFT_NODE_BACKUP_TARGET_H
 

@@ -1,6 +1,6 @@
-/* Decides whether a file's blocks may be reserved with fallocate(2). On ext4 with the feature fast_commit they must not:
- * after a power failure, its replay loses synced writes to such blocks, and may damage the volume. Blocks that were
- * filled with zeros are safe. */
+/* Decides whether a file's blocks may be reserved with fallocate(2). On ext4 with the feature fast_commit they must
+ * not: after a power failure, its replay loses synced writes to such blocks, and may damage the volume. Blocks that
+ * were filled with zeros are safe. */
 #ifndef DGRAFT_WIRE_ALLOCATION_H
 #define DGRAFT_WIRE_ALLOCATION_H
 

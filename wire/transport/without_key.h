@@ -1,5 +1,5 @@
-/* Without a key, a member opens no port, and nothing listens or sends beyond loopback (docs/security.md). The transports
- * enforce the second rule when they get the option `loopback_only`. This module has the exceptions that
+/* Without a key, a member opens no port, and nothing listens or sends beyond loopback (docs/security.md). The
+ * transports enforce the second rule when they get the option `loopback_only`. This module has the exceptions that
  * DGRAFT_WITHOUT_KEY makes, and the words of the refusals. */
 #ifndef DGRAFT_WITHOUT_KEY_H
 #define DGRAFT_WITHOUT_KEY_H

@@ -50,11 +50,11 @@ struct dgraft_config {
     uint32_t entry_bytes_max; /* the largest payload of an entry, up to DGRAFT_ENTRY_BYTES_MAX_TOP */
     uint32_t reads_max;       /* the most READ events that may wait at once, 1 to 1024 */
     /* If not 0, enables read leases [§6.4.1]. The value is the largest difference in speed between the clocks of any
-     * two nodes, in millionths, up to 500,000. If the clocks differ by more, reads may be stale. A lease begins when the
-     * heartbeats that a quorum answered were sent, and lasts an election timeout less this fraction. After a start a
-     * node refuses its vote for an election timeout, because it may have answered such heartbeats before. Nodes with a
-     * shorter election timeout, or without leases, may vote earlier: report them with the event PROMISES, as the driver
-     * does.
+     * two nodes, in millionths, up to 500,000. If the clocks differ by more, reads may be stale. A lease begins when
+     * the heartbeats that a quorum answered were sent, and lasts an election timeout less this fraction. After a start
+     * a node refuses its vote for an election timeout, because it may have answered such heartbeats before. Nodes with
+     * a shorter election timeout, or without leases, may vote earlier: report them with the event PROMISES, as the
+     * driver does.
      *
      * With leases, read the clock for an event's now_ns after the message or the read has arrived. With an earlier time
      * a follower would vote too early, and a leader would read after the end of its lease. */

@@ -194,9 +194,10 @@ struct dgraft_event_early_commit {
     dgraft_node_set followers;
 };
 
-/* PROMISES: a leader has no read lease while a voter is in `missing`. The set is empty after START, and a host needs the
- * event only if its nodes may differ in lease_drift_ppm or election_timeout_ns. Add a node before you step an answer
- * that it has sent without leases, or with a shorter timeout. Keep it in the set for an election timeout after that. */
+/* PROMISES: a leader has no read lease while a voter is in `missing`. The set is empty after START, and a host needs
+ * the event only if its nodes may differ in lease_drift_ppm or election_timeout_ns. Add a node before you step an
+ * answer that it has sent without leases, or with a shorter timeout. Keep it in the set for an election timeout after
+ * that. */
 struct dgraft_event_promises {
     dgraft_node_set missing; /* nodes that have not promised to refuse votes for this node's election timeout */
 };

@@ -98,8 +98,8 @@ void dgraft_quarantine_suspect(struct quarantine *quarantine, dgraft_index index
 void dgraft_quarantine_note_loaded(struct quarantine *quarantine);
 /* Returns whether no snapshot is made, because the state has diverged. */
 bool dgraft_quarantine_holds(const struct quarantine *quarantine);
-/* Returns whether a routine snapshot waits, because the state is disputed. From the older one and the log, a member that
- * was down can still compute the right state. */
+/* Returns whether a routine snapshot waits, because the state is disputed. From the older one and the log, a member
+ * that was down can still compute the right state. */
 bool dgraft_quarantine_defers_routine(const struct quarantine *quarantine);
 /* Returns whether the newest snapshot may hold a diverged state. */
 bool dgraft_quarantine_withholds(const struct quarantine *quarantine);

@@ -634,7 +634,8 @@ struct dgraft_comparison {
     /* Describes the worst difference; empty if nothing differs. */
     char why[DGRAFT_WHY_BYTES];
     /* Voters that differ from this node while no majority says who is right. Until one does, this node's state is
-     * *disputed*: it withholds its answers as a diverged one does, and sends no snapshot that may hold the difference. */
+     * *disputed*: it withholds its answers as a diverged one does, and sends no snapshot that may hold the
+     * difference. */
     dgraft_node_set disputed_by;
 };
 

@@ -172,8 +172,8 @@ enum dgraft_replica_end dgraft_replica_backup(struct dgraft_replica *replica, co
                                               struct dgraft_replica_result *result, unsigned timeout_ms);
 
 /* Writes a new cluster key to `key_file`, as `raftctl key new` does, unless that file exists. Members that share a
- * folder may all call it, even at once; other machines need a copy of the file. Returns false and a sentence in `why` if
- * the file cannot be written. */
+ * folder may all call it, even at once; other machines need a copy of the file. Returns false and a sentence in `why`
+ * if the file cannot be written. */
 bool dgraft_replica_ensure_key(const char *key_file, char *why, size_t why_bytes);
 
 #ifdef __cplusplus

@@ -64,9 +64,10 @@ struct dgraft_restore {
      * zero, with a `skip` other than DGRAFT_RESTORE_SKIP_NONE: that of this thread's last load, as for `fingerprint`.
      * Otherwise the new cluster counts from entry 1. */
     struct dgraft_log_point continues;
-    /* How many indexes stay unused after `continues`, because the old cluster may have given them out. The term rises by
-     * a thousandth of it, and the resulting index may be at most 2^52. 0: a voter begins at the number of microseconds
-     * since 2026, so that a later restore begins higher; if `continues` is beyond that, DGRAFT_RESTORE_SKIP_DEFAULT. */
+    /* How many indexes stay unused after `continues`, because the old cluster may have given them out. The term rises
+     * by a thousandth of it, and the resulting index may be at most 2^52. 0: a voter begins at the number of
+     * microseconds since 2026, so that a later restore begins higher; if `continues` is beyond that,
+     * DGRAFT_RESTORE_SKIP_DEFAULT. */
     uint64_t skip;
 };
 

@@ -134,7 +134,8 @@ static bool read_files(struct check *check, struct dgraft_why *why)
                                                  .version = program->version};
     struct dgraft_stored_state state;
     char folder[ARCHIVE_PATH_BYTES];
-    const bool has_name = program->program != NULL && program->program[0] != '\0'; /* a check only reads, so it needs none */
+    /* A check only reads, so it needs no name. */
+    const bool has_name = program->program != NULL && program->program[0] != '\0';
     if (dgraft_stored_choose_folder(dgraft_fs_posix(), &source, folder, why) != DGRAFT_OK ||
         (has_name && dgraft_program_admit(dgraft_fs_posix(), source.path, program->program, why) != DGRAFT_OK) ||
         dgraft_stored_state_load_to(dgraft_fs_posix(), &source, &machine, &state, why) != DGRAFT_OK) {

@@ -213,8 +213,8 @@ struct dgraft_storage_write {
     /* Set with `state` when a directory is restored: the last index that the new cluster takes over from the old one.
      * 0: no change. A restart after a snapshot with the last inherited term raises it to that snapshot's index. */
     dgraft_index inherited;
-    /* Set with `inherited`: other voters may have been restored to a lower index. Versions before 0.11.0 would let one of
-     * them lead, so they refuse the directory until its log has gone beyond `inherited`. */
+    /* Set with `inherited`: other voters may have been restored to a lower index. Versions before 0.11.0 would let one
+     * of them lead, so they refuse the directory until its log has gone beyond `inherited`. */
     bool may_be_ahead;
 };
 

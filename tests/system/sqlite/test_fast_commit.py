@@ -1,5 +1,5 @@
-"""No file of a member has reserved blocks on ext4 with fast_commit, which loses synced writes to them. It needs root and
-a loop device, so run it as a script."""
+"""No file of a member has reserved blocks on ext4 with fast_commit, which loses synced writes to them. It needs root
+and a loop device, so run it as a script."""
 
 import contextlib
 import os

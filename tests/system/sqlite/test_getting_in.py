@@ -77,7 +77,7 @@ class GettingIn(Case):
         self.assertEqual(member.sql("SELECT x FROM t"), [])
 
     def test_preloading_leaves_the_protection_of_sqlite_as_it_was(self):
-        source = "import sqlite3; print([line.split()[1:3] for line in open('/proc/self/maps') if 'libsqlite3' in line])"
+        source = "import sqlite3; print([row.split()[1:3] for row in open('/proc/self/maps') if 'libsqlite3' in row])"
         self.assertEqual(run(sys.executable, "-c", source, env=PRELOADED), run(sys.executable, "-c", source))
 
     def test_a_program_that_links_an_old_sqlite_runs_and_makes_no_plain_file_by_mistake(self):

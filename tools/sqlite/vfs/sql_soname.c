@@ -1,5 +1,5 @@
-/* Changes the entry DT_SONAME of a loaded library (sql_soname.h). The linker keeps no copy of it until a module asks for
- * that name. */
+/* Changes the entry DT_SONAME of a loaded library (sql_soname.h). The linker keeps no copy of it until a module asks
+ * for that name. */
 #include "sql_soname.h"
 
 #include <dlfcn.h>

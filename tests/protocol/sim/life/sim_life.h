@@ -18,8 +18,8 @@
  *   I-DATA     Every state that gets a command has the data from before the first start.
  *   I-BACKUP   A backup has a prefix of the committed commands, with all that were DONE before it began.
  *   I-RESTORE  A restore from a directory gives the commands of its whole log up to the chosen point, committed or not.
- *   I-FENCE    A restored cluster's indexes and terms exceed all that were applied before, unless nothing is skipped. If
- *              a clock is wrong by more than the time between two restores, they exceed those of its source's cluster.
+ *   I-FENCE    A restored cluster's indexes and terms exceed all that were applied before, unless nothing is skipped.
+ *              If a clock is wrong by more than the time between two restores, they exceed its source cluster's.
  *   I-HISTORY  A member removes kept segments only for lack of space, even if its clock starts at 1970: no run lasts as
  *              long as it is to keep them.
  *   L-OPEN     A start or a restore fails only for a fault that it has met, or for a point that the files do not reach.

@@ -1,5 +1,5 @@
-/* The first start of a member that was restored with commands after its snapshot, and still has to skip indexes, and the
- * first election among members that skip to different ones. */
+/* The first start of a member that was restored with commands after its snapshot, and still has to skip indexes, and
+ * the first election among members that skip to different ones. */
 #include "driver_rig.h"
 
 #include <criterion/criterion.h>

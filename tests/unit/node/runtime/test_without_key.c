@@ -76,7 +76,8 @@ Test(without_key, a_lone_replica_has_no_socket_unless_it_is_told_to_listen)
 
 Test(without_key, a_replica_opens_no_port_on_loopback_unless_the_environment_allows_it)
 {
-    const struct dgraft_replica_options options = {.directory = "member", .listen = "127.0.0.1:0", .apply = apply_nothing};
+    const struct dgraft_replica_options options = {
+        .directory = "member", .listen = "127.0.0.1:0", .apply = apply_nothing};
     for (int has_directory = 0; has_directory < 2; has_directory++) {
         cr_assert_null(dgraft_replica_open(&options, why, sizeof why));
         cr_assert_not_null(strstr(why, "DGRAFT_WITHOUT_KEY=loopback"), "%s", why);
