@@ -7,7 +7,7 @@
 
 #include <dgraft/restore.h>
 
-#define RESTORE_START_TEXT_BYTES 320u
+#define RESTORE_START_TEXT_BYTES 400u
 
 /* Why a suspect state is refused. The option that accepts it follows. */
 #define RESTORE_SUSPECT_TEXT "use another backup or another member's directory. To use this state anyway, "

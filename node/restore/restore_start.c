@@ -106,22 +106,21 @@ const char *dgraft_restore_describe_start(const struct restore_start *start, con
         return "this learner gets its first index from the voters";
     }
 
-    const int used =
+    int used =
         snprintf(text, RESTORE_START_TEXT_BYTES, "the new cluster continues after index %" PRIu64 " and term %" PRIu64,
                  position.index, position.term);
-    if (position.index >
-        start->now) { /* the next source may end at any index, so the skip alone must lead beyond this */
-        (void)snprintf(
-            text + used, RESTORE_START_TEXT_BYTES - (size_t)used,
-            ". That is ahead of this machine's clock: check the clock. Until it has caught up, a restore from "
-            "an earlier cluster's files needs %s%" PRIu64,
-            option, position.index + DGRAFT_RESTORE_SKIP_DEFAULT);
-    } else if (start->written > start->now + CLOCK_ERROR_INDEXES) {
-        (void)snprintf(
-            text + used, RESTORE_START_TEXT_BYTES - (size_t)used,
-            ". WARNING: this machine's clock is %" PRIu64 " s before the time of the files' last entry. If "
-            "the clock is wrong, an earlier restore may have given out higher indexes: set it, and restore again",
-            (start->written - start->now) / INDEXES_PER_S);
+    if (start->written > start->now + CLOCK_ERROR_INDEXES) {
+        used += snprintf(text + used, RESTORE_START_TEXT_BYTES - (size_t)used,
+                         ". WARNING: this machine's clock is before the time of the files' last entry. If the clock is "
+                         "wrong, fencing tokens may fall: set it, and restore again");
+    }
+
+    /* The next source may end at any index, so the skip alone must lead beyond this one. */
+    if (position.index > start->now) {
+        (void)snprintf(text + used, RESTORE_START_TEXT_BYTES - (size_t)used,
+                       ". Until the clock has caught up with that index, a restore from an earlier cluster's files "
+                       "needs %s%" PRIu64,
+                       option, position.index + DGRAFT_RESTORE_SKIP_DEFAULT);
     }
     return text;
 }

@@ -125,7 +125,9 @@ restore_again() {
         before=$index
     done
 
-    check_and_stop TERM 1 2 3
+    restore_all "$new/bin"
+    patiently raftctl status --wait
+    stop KILL 1 2 3
     for node in 1 2 3; do start_version $node "$old/bin"; done
     [ "$(put_index back)" -gt "$before" ] || die 'the release does not continue the restored cluster'
     check_and_stop TERM 1 2 3
