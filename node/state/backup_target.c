@@ -2,7 +2,7 @@
 #include "backup_target.h"
 
 #include "file_read.h"
-#include "storage/log/disk_format.h"
+#include "storage/backup/backup_file.h"
 #include "wire/posix/c_locale.h"
 
 #include <errno.h>
@@ -11,8 +11,7 @@
 /* Only the header is read, so a large file takes no time, and one that is damaged further on counts, too. */
 static bool read_index(const struct backup_target *target, dgraft_index *index, struct dgraft_why *why)
 {
-    uint8_t block[DGRAFT_BLOCK_BYTES];
-    struct dgraft_snapshot_header header;
+    uint8_t block[BACKUP_HEADER_BYTES];
     const int64_t got = dgraft_file_read(target->fs, target->path, block, sizeof block, 0);
     if (got < 0 && got != -ENOENT) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_IO,
@@ -22,8 +21,7 @@ static bool read_index(const struct backup_target *target, dgraft_index *index, 
         return false;
     }
 
-    dgraft_snapshot_decode(block, got > 0 ? (size_t)got : 0, &header);
-    *index = header.refusal == DGRAFT_ACCEPT ? header.snapshot.position.index : 0;
+    *index = dgraft_backup_last_index(block, got > 0 ? (size_t)got : 0);
     return true;
 }
 

@@ -120,3 +120,12 @@ enum dgraft_status dgraft_backup_file_mark_draft(struct dgraft_storage *storage,
     const struct dgraft_draft *draft = &storage->drafts[DGRAFT_SNAPSHOT_OWN];
     return write_mark(storage, draft->name, &draft->header.snapshot, why);
 }
+
+_Static_assert(BACKUP_HEADER_BYTES == DGRAFT_BLOCK_BYTES, "the header is one block");
+
+dgraft_index dgraft_backup_last_index(const uint8_t *bytes, size_t size)
+{
+    struct dgraft_snapshot_header header;
+    dgraft_snapshot_decode(bytes, size, &header);
+    return header.refusal == DGRAFT_ACCEPT ? header.snapshot.position.index : 0;
+}

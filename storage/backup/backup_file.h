@@ -49,4 +49,9 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_backup_file_keep(struct dgraft_storage
 void dgraft_backup_file_header(const struct dgraft_identity *identity, const struct dgraft_snapshot *snapshot,
                                enum snapshot_trust trust, uint8_t *out);
 
+#define BACKUP_HEADER_BYTES 4096u
+
+/* Returns the last entry of the backup that begins with these bytes; 0: they are no intact header of one. */
+dgraft_index dgraft_backup_last_index(const uint8_t *bytes, size_t size);
+
 #endif

@@ -60,13 +60,13 @@ void dgraft_callers_decide(struct caller_request *request, dgraft_term confirmed
     const struct sessions *sessions = dgraft_driver_sessions(request->to.driver, &applied);
 
     request->term = leadership.own_term;
+    const bool distrusts = dgraft_replica_distrusts_state(request->replica);
     if (leadership.own_term == 0) {
         dgraft_callers_answer_not_leader(request, leadership.leader);
-    } else if (dgraft_replica_distrusts_state(request->replica)) { /* it hands over, and the caller follows */
-        dgraft_callers_answer_plainly(request, DGRAFT_CLIENT_BUSY);
-    } else if (!is_confirmed && (leadership.is_behind || kind == CALLER_QUERY)) {
+    } else if (!distrusts && !is_confirmed && (leadership.is_behind || kind == CALLER_QUERY)) {
         dgraft_callers_confirm(request);
-    } else if (leadership.is_behind) { /* it rebuilds its state */
+    } else if (distrusts ||
+               leadership.is_behind) { /* it hands over, and the caller follows; or it rebuilds its state */
         dgraft_callers_answer_plainly(request, DGRAFT_CLIENT_BUSY);
     } else if (kind == CALLER_QUERY) {
         dgraft_callers_push(&request->replica->callers->queries, request);

@@ -240,6 +240,6 @@ class Exceptions(Case):
     def test_different_digests_are_reported(self) -> None:
         with self.assertLogs('dgraft', 'WARNING') as logs:
             first, second = self.cluster(Faulty(), Faulty('differs'))
-            until('the status to differ',
-                  lambda: first.submit(b'x', timeout=PATIENCE) and second.status().states_differ)
+            first.submit(b'x', timeout=PATIENCE)
+            until('the status to differ', lambda: second.status().states_differ)
             until('the log', lambda: 'differ' in ''.join(logs.output))

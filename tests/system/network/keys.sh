@@ -58,7 +58,7 @@ campaigns_alone() {
 
 # A member on loopback sends nothing to a peer elsewhere. The kernel would let it, over IPv6 and over nng.
 case_no_key_sends_to_no_peer() {
-    unset DGRAFT_WITHOUT_KEY
+    export DGRAFT_WITHOUT_KEY=loopback
     own_names '10.9.0.2 beta'
     hosts 2
     watch_host
