@@ -259,6 +259,7 @@ struct sim_node {
     bool spoiled;             /* its state differs from that of the others */
     bool digest_is_blind;     /* to that difference */
     struct dgraft_read probe; /* finds out whether it answers; `ready` is NULL once it has ended */
+    bool has_saved_flaw;      /* its snapshot has the digest of its flawed state */
     bool has_answered_probe;
     dgraft_index compared_seen;
     struct sim_stored stored;

@@ -82,8 +82,10 @@ void sim_compare_turned(struct sim_node *node, const struct dgraft_driver_status
     if (!node->run->check.flawed && reports_any(&status->comparison)) {
         sim_check_fail(node->check, "I-EQUAL: all members are equal, and node %u says: %.200s", node->id,
                        status->comparison.why);
-    } else if (status->wrong_from != 0 && !node->spoiled && status->comparison.load_differs == 0) {
-        /* A flaw is only in the digest, so a member that installs a flawed snapshot finds that its load differs. */
+    } else if (status->wrong_from != 0 && !node->spoiled && !node->has_saved_flaw &&
+               status->comparison.load_differs == 0) {
+        /* A flaw is only in the digest, so a member that installs a flawed snapshot finds that its load differs.
+         * One that has saved the flaw itself finds that its stored state no longer fits its snapshot. */
         sim_check_fail(node->check, "L-WRONG: node %u takes its right state for wrong", node->id);
     }
 }
@@ -100,9 +102,20 @@ struct trial {
     uint64_t installs;         /* of snapshots, before the flaw */
 };
 
+/* Unlike sim_only_leader, it allows for members that are down. */
+static struct sim_node *find_leader(struct sim_run *run)
+{
+    for (dgraft_node_id id = 1; id <= run->plan.nodes; id++) {
+        if (run->nodes[id].driver != NULL && run->check.ghosts[id].seen.role == DGRAFT_ROLE_LEADER) {
+            return &run->nodes[id];
+        }
+    }
+    return NULL;
+}
+
 static void write_once(struct sim_run *run)
 {
-    struct sim_node *leader = sim_only_leader(run);
+    struct sim_node *leader = find_leader(run);
     if (leader != NULL) {
         (void)sim_propose(run, leader, SIM_COMMAND_BYTES_MIN);
     }
@@ -165,7 +178,7 @@ static bool plant_in_command(const struct trial *trial)
     trial->flawed->flaw = trial->flaw;
     run->actors[0] = (struct sim_actor){.session = 0};
     while (run->flawed_at == 0) {
-        struct sim_node *leader = sim_only_leader(run);
+        struct sim_node *leader = find_leader(run);
         if (leader != NULL) {
             sim_session_write(run, &run->actors[0], leader);
         }
@@ -397,6 +410,7 @@ static bool settles_dispute(const struct trial *trial)
     }
 
     if (silent != 0 && may_lack_verdict) {
+        trial->flawed->has_saved_flaw = sim_stage_status(trial->flawed).core.snapshot.position.index >= run->flawed_at;
         sim_stage_restart(trial->flawed);
         for (silent = find_silent(trial, REPORT_NS); silent != 0; silent &= silent - 1) {
             sim_stage_restart(&run->nodes[dgraft_node_set_first(silent)]);
