@@ -348,8 +348,10 @@ void dgraft_applier_compare(struct applier *applier);
 dgraft_time_ns dgraft_applier_compare_at(const struct applier *applier);
 /* Takes a member's REPORT. */
 void dgraft_applier_take_report(struct applier *applier, const struct dgraft_frame *frame);
-/* Reports the checkpoint that ends with this entry once more, if it is still kept. */
-void dgraft_applier_report_again(struct applier *applier, dgraft_index last);
+/* Is called when another member's new process is first heard. */
+void dgraft_applier_note_process(struct applier *applier, dgraft_node_id id, uint32_t instance);
+/* Takes the value of a CONSENT frame of the kind CHECKPOINT: a request for a report, or a reminder. */
+void dgraft_applier_take_checkpoint_notice(struct applier *applier, dgraft_node_id from, uint64_t value);
 /* Fills in a struct that is all zero. */
 void dgraft_applier_report_comparison(const struct applier *applier, struct dgraft_comparison *out);
 

@@ -83,6 +83,7 @@ void dgraft_applier_give_bookmark(struct applier *applier, struct dgraft_positio
 void dgraft_applier_invalidate_bookmark(struct applier *applier, dgraft_index last)
 {
     applier->bookmark = (struct dgraft_bookmark){.cluster = 0};
+    applier->checkpoints.comparison.kept_through = 0;
     applier->stored.handed_to = dgraft_max(last, applier->stored.handed_to);
     dgraft_applier_stamp_state(applier);
 }
@@ -213,7 +214,9 @@ void dgraft_applier_load_identity(struct applier *applier, const struct dgraft_f
     /* Only an earlier process can have applied commands that this one does not know of, and only to a stored state.
      * A machine starts quickly if it has both `apply_durably` and an extension. */
     if (dgraft_base_is_starting(applier->base) && dgraft_machine_starts_quickly(&applier->base->options.machine)) {
+        dgraft_index *kept_through = &applier->checkpoints.comparison.kept_through;
         applier->may_have_applied = found->last;
+        *kept_through = *kept_through != 0 ? dgraft_max(found->last.index, *kept_through) : 0;
     }
 }
 

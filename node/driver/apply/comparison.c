@@ -64,6 +64,7 @@ void dgraft_comparison_drop_own(struct comparison *comparison)
         allow_judging_again(&comparison->others[i], comparison->own.checkpoints[0].last);
         comparison->others[i].equal_state_at = 0;
     }
+    comparison->dropped_through = dgraft_max(comparison->own.checkpoints[0].last, comparison->dropped_through);
     comparison->own = (struct compared_member){.id = 0};
     comparison->differences[ASPECT_STATES] = (struct dgraft_difference){.members = 0};
     comparison->disputes[ASPECT_RESULTS].with = comparison->disputes[ASPECT_STATES].with = 0;
@@ -84,6 +85,21 @@ static void forget_member(struct comparison *comparison, struct compared_member 
     end_difference(&comparison->differences[ASPECT_RESULTS], member->id);
     end_difference(&comparison->differences[ASPECT_STATES], member->id);
     *member = (struct compared_member){.id = 0};
+}
+
+/* It may have another state or program now. A dispute that this node has only from its reminders ends, too: otherwise
+ * members that restart in turn would hand it on for ever. */
+static void note_restart(struct comparison *comparison, struct compared_member *member)
+{
+    struct dispute *dispute = &comparison->disputes[ASPECT_RESULTS];
+    if (dispute->own.last == 0) {
+        dispute->with &= ~dgraft_node_set_of(member->id);
+    }
+    if (member->contested.last == 0) {
+        end_difference(&comparison->differences[ASPECT_RESULTS], member->id);
+    }
+    end_difference(&comparison->differences[ASPECT_STATES], member->id);
+    *member = (struct compared_member){.contested = member->contested, .has_restarted = true};
 }
 
 void dgraft_comparison_keep_members(struct comparison *comparison, dgraft_node_set members)
@@ -122,6 +138,17 @@ static bool value_at(const struct compared_member *member, const struct dgraft_c
     return false;
 }
 
+/* The same for a verdict, in which contested results count even if the member has restarted. */
+static bool vote_at(const struct compared_member *member, const struct dgraft_checkpoint *own,
+                    enum comparison_aspect aspect, uint64_t *value)
+{
+    if (value_at(member, own, aspect, value)) {
+        return true;
+    }
+    *value = member->contested.results;
+    return aspect == ASPECT_RESULTS && member->contested.last == own->last && member->contested.first == own->first;
+}
+
 /* Returns whether a member has reported this checkpoint before, with another digest: it has rebuilt its state. */
 static bool has_other_digest(const struct compared_member *member, const struct dgraft_checkpoint *checkpoint)
 {
@@ -141,7 +168,7 @@ void dgraft_comparison_add_report(struct comparison *comparison, dgraft_node_id 
 
     const bool is_trusted_again = (before & ~comparison->discredited) != 0;
     if (member != NULL && member->instance != report->instance) {
-        forget_member(comparison, member); /* it has restarted, perhaps with another state or program */
+        note_restart(comparison, member);
     } else if (member != NULL && (is_trusted_again || has_other_digest(member, &report->checkpoint))) {
         drop_digests(member); /* or those of its diverged state would now count as trusted */
     }
@@ -154,6 +181,58 @@ void dgraft_comparison_add_report(struct comparison *comparison, dgraft_node_id 
         member->instance = report->instance;
         add_checkpoint(member, &report->checkpoint);
     }
+}
+
+struct reminder dgraft_comparison_reminder(const struct comparison *comparison, dgraft_node_id id)
+{
+    for (const struct compared_member *member = comparison->others; member < comparison->others + DGRAFT_MEMBERS_MAX;
+         member++) {
+        if (member->id == id && member->contested.last != 0) {
+            const bool is_outvoted = dgraft_node_set_has(comparison->differences[ASPECT_RESULTS].minority, id);
+            return (struct reminder){.first = member->contested.first,
+                                     .flags = (member->has_restarted ? REMINDER_OF_EARLIER_PROCESS : 0u) |
+                                              (is_outvoted ? REMINDER_OF_VERDICT : 0u)};
+        }
+    }
+    return (struct reminder){.first = 0};
+}
+
+static void take_void_reminder(struct comparison *comparison, struct compared_member *member, struct reminder reminder)
+{
+    const bool is_of_earlier_process = (reminder.flags & REMINDER_OF_EARLIER_PROCESS) != 0;
+    if (member == NULL || reminder.first != member->contested.first || is_of_earlier_process != member->has_restarted) {
+        return; /* it is late, and other results are contested now */
+    }
+
+    member->contested = (struct dgraft_checkpoint){.last = 0};
+    if (member->has_restarted) {
+        end_difference(&comparison->differences[ASPECT_RESULTS], member->id);
+    }
+}
+
+bool dgraft_comparison_take_reminder(struct comparison *comparison, dgraft_node_id from, struct reminder reminder)
+{
+    struct dispute *dispute = &comparison->disputes[ASPECT_RESULTS];
+    if ((reminder.flags & REMINDER_IS_VOID) != 0) {
+        take_void_reminder(comparison, find_member(comparison, from), reminder);
+        return false;
+    }
+    if ((reminder.flags & REMINDER_OF_EARLIER_PROCESS) == 0) {
+        return reminder.first <= comparison->dropped_through; /* otherwise this node compares those results itself */
+    }
+    if (reminder.first == 0 || reminder.first > comparison->kept_through) {
+        return true; /* it applies those entries again, or has another member's state */
+    }
+
+    if ((reminder.flags & REMINDER_OF_VERDICT) != 0) {
+        comparison->results_outvoted = dgraft_max(reminder.first, comparison->results_outvoted);
+        dispute->with = 0;
+    } else if (dispute->with == 0) {
+        *dispute = (struct dispute){.with = dgraft_node_set_of(from), .first = reminder.first};
+    } else {
+        dispute->with |= dgraft_node_set_of(from);
+    }
+    return false;
 }
 
 /* One aspect of one of this node's checkpoints, and the members that it concerns. */
@@ -180,7 +259,7 @@ static struct answers answers_with(const struct comparison *comparison, const st
     for (uint32_t i = 0; i < DGRAFT_MEMBERS_MAX; i++) {
         const struct compared_member *member = &comparison->others[i];
         uint64_t value = 0;
-        if (value_at(member, query->own, query->aspect, &value)) {
+        if (vote_at(member, query->own, query->aspect, &value)) {
             answers.all |= dgraft_node_set_of(member->id);
             answers.same |= value == wanted ? dgraft_node_set_of(member->id) : 0;
         }
@@ -203,7 +282,7 @@ static dgraft_node_set find_minority(const struct comparison *comparison, const 
 {
     for (uint32_t i = 0; i < DGRAFT_MEMBERS_MAX; i++) {
         uint64_t value = 0;
-        if (value_at(&comparison->others[i], query->own, query->aspect, &value)) {
+        if (vote_at(&comparison->others[i], query->own, query->aspect, &value)) {
             const struct answers answers = answers_with(comparison, query, value);
             if (is_majority(comparison, query, answers)) {
                 return answers.all & ~answers.same;
@@ -214,9 +293,14 @@ static dgraft_node_set find_minority(const struct comparison *comparison, const 
 }
 
 static void note_different(struct comparison *comparison, const struct checkpoint_query *query,
-                           const struct compared_member *member)
+                           struct compared_member *member, uint64_t value)
 {
     struct dgraft_difference *difference = &comparison->differences[query->aspect];
+    if (query->aspect == ASPECT_RESULTS && (member->contested.last == 0 || member->has_restarted)) {
+        member->contested =
+            (struct dgraft_checkpoint){.first = query->own->first, .last = query->own->last, .results = value};
+        member->has_restarted = false;
+    }
     if (difference->members == 0) {
         /* The range is that of the first difference. Results cover only their period, but a state may have differed
          * ever since it was last seen to be equal. */
@@ -245,19 +329,6 @@ static void update_minority(struct comparison *comparison, const struct checkpoi
     }
 }
 
-/* A member that has restarted during a dispute has forgotten its results, but may have kept the state that gave them.
- * Only this node can still name it. */
-static void name_forgetful(struct comparison *comparison, dgraft_node_set members)
-{
-    const struct dispute *dispute = &comparison->disputes[ASPECT_RESULTS];
-    struct dgraft_difference *difference = &comparison->differences[ASPECT_RESULTS];
-    if (members != 0 && difference->members == 0) {
-        *difference = (struct dgraft_difference){.first = dispute->first, .last = dispute->own.last};
-    }
-    difference->members |= members;
-    difference->minority |= members;
-}
-
 /* A majority has this node's value, as `own` shows. An equal digest covers all earlier
  * entries, but equal results cover only their own period. */
 static void note_confirmed(struct comparison *comparison, const struct checkpoint_query *query, struct answers own)
@@ -266,8 +337,6 @@ static void note_confirmed(struct comparison *comparison, const struct checkpoin
     struct dispute *dispute = &comparison->disputes[query->aspect];
     if (query->aspect == ASPECT_STATES) {
         comparison->confirmed = dgraft_max(last, comparison->confirmed);
-    } else if (last == dispute->own.last) {
-        name_forgetful(comparison, dispute->with & ~own.all);
     }
 
     if (last == dispute->own.last || (query->aspect == ASPECT_STATES && last > dispute->own.last)) {
@@ -300,8 +369,8 @@ static void note_undecided(struct comparison *comparison, const struct checkpoin
         return;
     }
 
-    if (dispute->with == 0) {
-        *dispute = (struct dispute){.first = difference->first, .own = *query->own};
+    if (dispute->with == 0 || dispute->own.last == 0) {
+        *dispute = (struct dispute){.with = dispute->with, .first = difference->first, .own = *query->own};
     }
     dispute->with |= different;
     if (query->aspect == ASPECT_RESULTS && has_third_value(comparison, query, own)) {
@@ -339,7 +408,7 @@ static void judge_member(struct comparison *comparison, const struct checkpoint_
     member->judged[query->aspect] = last;
     comparison->compared = dgraft_max(last, comparison->compared);
     if (value != query->own_value) {
-        note_different(comparison, query, member);
+        note_different(comparison, query, member, value);
     } else if (query->aspect == ASPECT_STATES) {
         /* An equal digest ends a difference. Equal results do not: they say nothing about earlier periods. */
         member->equal_state_at = last;
@@ -392,7 +461,7 @@ static void review_disputes(struct comparison *comparison, dgraft_node_id self, 
     struct dispute *results = &comparison->disputes[ASPECT_RESULTS];
 
     /* Later results say nothing about the disputed ones, and a member that was down reports those late. */
-    if (results->with != 0) {
+    if (results->with != 0 && results->own.last != 0) {
         const struct dgraft_checkpoint own = results->own;
         note_verdict(
             comparison,
@@ -406,9 +475,17 @@ static void review_disputes(struct comparison *comparison, dgraft_node_id self, 
 
     /* Digests decide if they show the difference, too. They also do if the results depend on more than the state, as
      * unset bytes do: no majority would ever agree on those. */
-    results->with &= ~comparison->differences[ASPECT_STATES].members;
-    if (comparison->results_are_erratic && comparison->confirmed != 0) {
-        results->with = 0;
+    const bool only_digests_decide = comparison->results_are_erratic && comparison->confirmed != 0;
+    const dgraft_node_set by_digest = only_digests_decide ? members : comparison->differences[ASPECT_STATES].members;
+    results->with &= ~by_digest;
+
+    /* A digest shows the difference again after a restart, and a member that has diverged has stored that. */
+    const dgraft_node_set settled =
+        dgraft_node_set_has(comparison->discredited, self) ? members : by_digest | comparison->discredited;
+    for (uint32_t i = 0; i < DGRAFT_MEMBERS_MAX; i++) {
+        if (comparison->others[i].id != 0 && dgraft_node_set_has(settled, comparison->others[i].id)) {
+            comparison->others[i].contested = (struct dgraft_checkpoint){.last = 0};
+        }
     }
 }
 

@@ -41,14 +41,18 @@ void dgraft_comparison_describe_dispute(const struct comparison *comparison, dgr
     const struct dispute *dispute = &comparison->disputes[aspect];
     char nodes[NODES_TEXT_BYTES];
     char remedy[NODES_TEXT_BYTES + 16] = "";
+    char when[64] = "as was found before its restart";
+    if (dispute->own.last != 0) {
+        (void)snprintf(when, sizeof when, "first in entries %llu to %llu", (unsigned long long)dispute->first,
+                       (unsigned long long)dispute->own.last);
+    }
     if (absent != 0) {
         (void)snprintf(remedy, sizeof remedy, ": start %s", dgraft_nodes_text(absent, nodes));
     }
 
     (void)snprintf(text, DGRAFT_WHY_BYTES,
-                   "the %s of node %u %s of %s, first in entries %llu to %llu; no majority is known to agree, so this "
+                   "the %s of node %u %s of %s, %s; no majority is known to agree, so this "
                    "node gives no answers%s. %s: " SEE_MANUAL,
-                   words[aspect].subject, self, words[aspect].differs, dgraft_nodes_text(dispute->with, nodes),
-                   (unsigned long long)dispute->first, (unsigned long long)dispute->own.last, remedy,
-                   words[aspect].cause);
+                   words[aspect].subject, self, words[aspect].differs, dgraft_nodes_text(dispute->with, nodes), when,
+                   remedy, words[aspect].cause);
 }

@@ -38,8 +38,9 @@ has 1 abc
 healthy
 expect 1 "$raftctl" get key
 says err 'not done: .*replica.h'
+inherited=$(compgen -G 'm1/snapshot-0*') || die "the first start has saved no state"
 expect 0 "$raftctl" snapshot
-until_says '^snapshot-0' ls m1
+await test ! -e "$inherited"
 cp m1/snapshot-0* backup
 
 # A new member, and a new disk for it.

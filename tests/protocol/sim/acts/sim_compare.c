@@ -137,11 +137,9 @@ static bool go_on(const struct trial *trial)
     return sim_go_on(trial->run, trial->run->now_ns + STEP_NS);
 }
 
-/* Starts the member again from a snapshot of everything. Returns false if it makes none. */
-static bool plant_in_load(const struct trial *trial)
+/* Returns false if the member makes none. */
+static bool make_snapshot(struct sim_run *run, struct sim_node *node)
 {
-    struct sim_run *run = trial->run;
-    struct sim_node *node = trial->flawed;
     const uint64_t until_ns = run->now_ns + PREPARE_NS;
     const uint64_t made = sim_stage_status(node).snapshots.made;
 
@@ -156,6 +154,17 @@ static bool plant_in_load(const struct trial *trial)
         if (run->now_ns >= until_ns || !sim_go_on(run, run->now_ns + STEP_NS)) {
             return false;
         }
+    }
+    return true;
+}
+
+/* Starts the member again from a snapshot of everything. Returns false if it makes none. */
+static bool plant_in_load(const struct trial *trial)
+{
+    struct sim_run *run = trial->run;
+    struct sim_node *node = trial->flawed;
+    if (!make_snapshot(run, node)) {
+        return false;
     }
 
     sim_node_crash(node, SIM_CRASH_PROCESS);
@@ -384,6 +393,26 @@ static dgraft_node_set find_silent(const struct trial *trial, uint64_t limit_ns)
     return silent;
 }
 
+/* Restarts the flawed member from a snapshot that has its flaw. Only the others then know of its results. */
+static bool is_reminded(const struct trial *trial)
+{
+    struct sim_run *run = trial->run;
+    struct sim_node *node = trial->flawed;
+    if (!make_snapshot(run, node) || !node->spoiled) {
+        return !sim_check_broken(&run->check);
+    }
+
+    sim_stage_restart(node);
+    node->spoiled = node->digest_is_blind = node->has_saved_flaw = true;
+    if (!sim_go_on(run, run->now_ns + PERIOD_NS) || state_was_copied(trial)) {
+        return !sim_check_broken(&run->check);
+    }
+
+    run->counts.of[SIM_COUNT_REMINDED]++;
+    return sim_stage_status(node).comparison.disputed_by != 0 ||
+           sim_check_fail(&run->check, "L-REMIND: node %u has kept its disputed state, and trusts it", node->id);
+}
+
 /* The running members have reported the flaw. Commands go on for a while, and then the witnesses return. */
 static bool settles_dispute(const struct trial *trial)
 {
@@ -393,7 +422,12 @@ static bool settles_dispute(const struct trial *trial)
         probe(trial->flawed);
     } while (go_on(trial) && run->now_ns < until_ns);
 
-    bool may_lack_verdict = false; /* a snapshot that includes the flawed entry hides its result, or is withheld */
+    if (trial->flaw == SIM_FLAW_RESULT && !is_reminded(trial)) {
+        return false;
+    }
+
+    /* A snapshot that includes the flawed entry hides its result, or is withheld. */
+    bool may_lack_verdict = trial->flawed->has_saved_flaw;
     for (dgraft_node_id id = 1; id <= run->plan.nodes; id++) {
         if (dgraft_node_set_has(trial->absent, id)) {
             sim_node_open(&run->nodes[id]);

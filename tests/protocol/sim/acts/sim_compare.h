@@ -7,6 +7,7 @@
  *              takes its own for wrong
  *   I-ANSWER   a flawed member answers no read once it reports that it differs from a voter
  *   I-WITNESS  a member that is to decide a dispute gets no copy of the flawed state
+ *   L-REMIND   a member that restarts with a state whose results are disputed is soon disputed again
  *   L-DISPUTE  sound members answer again when a majority has compared, or at the latest after restarts */
 #ifndef SIM_COMPARE_H
 #define SIM_COMPARE_H

@@ -152,6 +152,7 @@
     X(ACT_DIGEST, "flaws in a member's state that all reported")                                                       \
     X(FLAW_RESULT, "flaws in a result that all reported")                                                              \
     X(FLAW_LOAD, "flaws in loading that all reported")                                                                 \
+    X(REMINDED, "restarts with a disputed state")                                                                      \
     X(DISPUTE, "flaws while too few members ran for a verdict")                                                        \
     X(REBUILT, "flawed members that were rebuilt")                                                                     \
     X(ACT_CALLS, "calls of replica.h that ended")                                                                      \

@@ -274,21 +274,94 @@ static void save_on(unsigned id)
     cr_assert_eq(dgraft_replica_save(dgraft_test_replica(test, id), &result, 0), DGRAFT_REPLICA_DONE, "%s", result.why);
 }
 
-Test(diverged, member_that_restarts_with_its_disputed_state_is_named_by_the_verdict)
+static void restart(unsigned id)
 {
-    struct dgraft_replica_status status;
+    dgraft_test_stop(test, id, DGRAFT_TEST_CLOSE);
+    dgraft_test_start(test, id);
+}
+
+/* Members 1 and 3 are disputed, and 3 is wrong. One saves its state; the other leads, and keeps the log for member 2. */
+static void save_disputed_state(unsigned id)
+{
+    open_cluster(3);
+    dgraft_test_stop(test, 2, DGRAFT_TEST_CLOSE);
+    cr_assert_eq(dgraft_replica_transfer(dgraft_test_replica(test, 1), 4 - id, &result, 0), DGRAFT_REPLICA_DONE);
+    flip_bit(3);
+    save_on(id);
+}
+
+static void expect_verdict_against_the_third(void)
+{
+    dgraft_test_sleep(test, 2 * NOTICE_MS);
+    cr_assert_eq(read_balance(1, (struct dgraft_replica_call){.local = false}), 20, "%s", result.why);
+    expect_no_answers(3, 20 + FLIPPED_BIT);
+}
+
+Test(diverged, member_that_restarts_with_its_disputed_state_is_reminded)
+{
+    save_disputed_state(3);
+    for (unsigned i = 0; i < 2; i++) {
+        restart(3);
+        dgraft_test_sleep(test, 50);
+        expect_dispute(3);
+    }
+    dgraft_test_start(test, 2);
+    expect_verdict_against_the_third();
+
+    /* The verdict is stored, and needs no more reminders. */
+    for (unsigned id = 1; id <= 3; id++) {
+        restart(id);
+    }
+    dgraft_test_sleep(test, NOTICE_MS);
+    cr_assert(has_diverged(3) && !has_diverged(1) && !has_diverged(2));
+}
+
+Test(diverged, member_that_is_down_during_the_verdict_is_told_of_it, .init = use_blind_digest)
+{
+    save_disputed_state(3);
+    dgraft_test_stop(test, 3, DGRAFT_TEST_CLOSE);
+    dgraft_test_start(test, 2);
+    dgraft_test_sleep(test, 2 * NOTICE_MS);
+    dgraft_test_start(test, 3);
+    expect_verdict_against_the_third();
+}
+
+Test(diverged, results_of_a_sound_member_count_after_its_restart)
+{
+    save_disputed_state(1);
+    restart(1);
+    dgraft_test_sleep(test, NOTICE_MS);
+    expect_dispute(1);
+    cr_assert_eq(dgraft_replica_transfer(dgraft_test_replica(test, 1), 3, &result, 0), DGRAFT_REPLICA_DONE);
+    dgraft_test_start(test, 2);
+    expect_verdict_against_the_third();
+}
+
+Test(diverged, dispute_ends_when_both_members_have_restarted)
+{
+    save_disputed_state(3);
+    save_on(1);
+    restart(3);
+    dgraft_test_sleep(test, NOTICE_MS);
+    restart(1);
+    dgraft_test_sleep(test, NOTICE_MS);
+    cr_assert(!has_diverged(1) && !has_diverged(3));
+}
+
+Test(diverged, member_that_has_rebuilt_its_state_is_reminded_no_more)
+{
     open_cluster(3);
     dgraft_test_stop(test, 2, DGRAFT_TEST_CLOSE);
     flip_bit(3);
-    save_on(3);
     dgraft_test_stop(test, 3, DGRAFT_TEST_CLOSE);
-    dgraft_test_start(test, 3);
-    dgraft_test_sleep(test, NOTICE_MS);
     dgraft_test_start(test, 2);
     dgraft_test_sleep(test, 2 * NOTICE_MS);
-    dgraft_replica_get_status(dgraft_test_replica(test, 1), &status);
-    cr_assert_not(status.diverged);
-    cr_assert_not_null(strstr(status.difference, "node 3 is in the minority"), "%s", status.difference);
+    dgraft_test_start(test, 3);
+    dgraft_test_sleep(test, NOTICE_MS);
+    save_on(3);
+    restart(3);
+    dgraft_test_sleep(test, NOTICE_MS);
+    cr_assert_eq(read_balance(3, (struct dgraft_replica_call){.local = false}), 20, "%s", result.why);
 }
 
 /* The bit flips before the snapshot, but only a later result shows it. */
