@@ -2,6 +2,7 @@
  * or of a node that joins later, whose log is empty, so that the leader fills it. */
 #include "node_format.h"
 
+#include "lineage.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -95,7 +96,7 @@ static uint64_t cluster_number(const char *cluster, const struct dgraft_members 
     const uint64_t number = dgraft_cluster_id(cluster, members);
     dgraft_put_u64(numbers, number);
     dgraft_put_u64(numbers + 8, origin);
-    return origin == 0 ? number : dgraft_snapshot_digest(numbers, sizeof numbers) | 1;
+    return origin == 0 ? number : lineage_keep(dgraft_snapshot_digest(numbers, sizeof numbers) | 1, origin);
 }
 
 enum dgraft_status dgraft_node_format(const char *directory, const char *cluster, dgraft_node_id id,

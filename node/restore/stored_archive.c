@@ -1,6 +1,7 @@
 /* Chooses and judges the folders of an archive (stored_archive.h). */
 #include "stored_archive.h"
 
+#include "lineage.h"
 #include "storage/names/file_names.h"
 #include "stored_parts.h"
 #include "wire/advice/words.h"
@@ -161,11 +162,13 @@ static enum dgraft_status refuse_rivals(const char *root, const struct stored_fo
                                         size_t newer, struct dgraft_why *why)
 {
     return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
-                          "%.150s has two histories that go this far: folder %s ends with entry %" PRIu64
-                          ", and the later %s with entry %" PRIu64
+                          "%.100s has two histories that go this far: folder %s of \"%.30s\" ends with entry %" PRIu64
+                          ", and the later %s of \"%.30s\" with entry %" PRIu64
                           "; name the folder that you mean, or move the other history's folders away",
-                          root, folders->names[older].text, folders->items[older].last.position.index,
-                          folders->names[newer].text, folders->items[newer].last.position.index);
+                          root, folders->names[older].text, folders->items[older].files.last.identity.cluster_name,
+                          folders->items[older].last.position.index, folders->names[newer].text,
+                          folders->items[newer].files.last.identity.cluster_name,
+                          folders->items[newer].last.position.index);
 }
 
 /* Returns the complete folder that goes furthest in the newest history, or `count` if no folder is complete. It need not
@@ -197,7 +200,21 @@ static bool shows_more(const struct stored_folders *folders, size_t place, size_
            (place >= chosen && archive_folder_has_hole(&folder->files));
 }
 
-/* A cluster that is shorter than an earlier one was not restored from its end, and may be empty by mistake. */
+/* Returns whether an older history was given up on purpose: for a cluster that was restored, or to return to an earlier
+ * one. Otherwise a newer history that is shorter may be an old copy, or a cluster that is empty by mistake. */
+static bool was_given_up(const struct stored_folders *folders, size_t older, size_t chosen)
+{
+    const struct archive_name *names = folders->names;
+    bool has_returned = false;
+    for (size_t i = 0; i < older; i++) {
+        has_returned = has_returned || folders->items[i].history == folders->items[chosen].history;
+    }
+    return names[older].fingerprint != names[chosen].fingerprint &&
+           (has_returned || !archive_name_needs_no_proof(&names[chosen]) ||
+            lineage_shows(folders->items[older].files.last.identity.cluster,
+                          folders->items[chosen].files.last.identity.cluster));
+}
+
 static enum dgraft_status choose_end(const char *root, const struct stored_folders *folders, size_t *chosen,
                                      struct dgraft_why *why)
 {
@@ -212,7 +229,7 @@ static enum dgraft_status choose_end(const char *root, const struct stored_folde
             return refuse_after(root, end->last, ", because a piece or a backup after it is missing or damaged", why);
         }
         if (other->history != end->history && archive_folder_is_complete(&other->files) &&
-            other->last.position.index >= end->last.position.index) {
+            other->last.position.index >= end->last.position.index && !was_given_up(folders, i, *chosen)) {
             return refuse_rivals(root, folders, i, *chosen, why);
         }
     }
@@ -262,6 +279,18 @@ static enum dgraft_status choose_point(const struct dgraft_stored_source *source
                                       : refuse_gap(source->path, before, after, why);
 }
 
+enum dgraft_status dgraft_stored_choose_among(const struct stored_folders *folders,
+                                              const struct dgraft_stored_source *source, size_t *chosen,
+                                              struct dgraft_why *why)
+{
+    const enum dgraft_status status = dgraft_stored_check_succession(source->path, folders, why);
+    if (status != DGRAFT_OK) {
+        return status;
+    }
+    return has_limit(source) ? choose_point(source, folders, chosen, why)
+                             : choose_end(source->path, folders, chosen, why);
+}
+
 enum dgraft_status dgraft_stored_choose_folder(struct dgraft_fs *fs, struct dgraft_stored_source *source,
                                                char path[ARCHIVE_PATH_BYTES], struct dgraft_why *why)
 {
@@ -273,8 +302,7 @@ enum dgraft_status dgraft_stored_choose_folder(struct dgraft_fs *fs, struct dgra
     size_t chosen = 0;
     enum dgraft_status status = dgraft_stored_read_folders(fs, source->path, &folders, why);
     if (status == DGRAFT_OK) {
-        status = has_limit(source) ? choose_point(source, &folders, &chosen, why)
-                                   : choose_end(source->path, &folders, &chosen, why);
+        status = dgraft_stored_choose_among(&folders, source, &chosen, why);
     }
     if (status == DGRAFT_OK) {
         source->path = memcpy(path, folders.items[chosen].path, ARCHIVE_PATH_BYTES);

@@ -36,8 +36,24 @@ DGRAFT_MUST_USE enum dgraft_status dgraft_stored_read_folders(struct dgraft_fs *
                                                               struct stored_folders *folders, struct dgraft_why *why);
 void dgraft_stored_free_folders(struct stored_folders *folders);
 
-/* If the source's `path` is an archive, replaces it by `path`, to which it writes the newest folder that has the wanted
- * point. Returns OK, also for any other source; NOT_FOUND if no folder has that point; FOREIGN if two histories do. */
+/* Finds the newest of an archive's folders that has the wanted point. Returns OK; NOT_FOUND if none has it; FOREIGN if
+ * two histories do, or the archive has clusters that did not follow each other. */
+DGRAFT_MUST_USE enum dgraft_status dgraft_stored_choose_among(const struct stored_folders *folders,
+                                                              const struct dgraft_stored_source *source, size_t *chosen,
+                                                              struct dgraft_why *why);
+
+/* stored_histories.c. Returns OK if restores link all clusters of an archive, and no two have run at the same time.
+ * Otherwise FOREIGN, or NO_MEMORY. */
+DGRAFT_MUST_USE enum dgraft_status
+dgraft_stored_check_succession(const char *root, const struct stored_folders *folders, struct dgraft_why *why);
+
+/* Returns NULL if an archive is empty, has this cluster, or has one from which it was restored. Otherwise returns its
+ * newest folder. */
+const struct stored_folder *dgraft_stored_find_stranger(const struct stored_folders *folders, uint64_t fingerprint,
+                                                        uint64_t cluster);
+
+/* If the source's `path` is an archive, replaces it by `path`, to which it writes the folder that has the wanted
+ * point. Returns OK for any other source, or as dgraft_stored_choose_among. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_stored_choose_folder(struct dgraft_fs *fs,
                                                                struct dgraft_stored_source *source,
                                                                char path[ARCHIVE_PATH_BYTES], struct dgraft_why *why);

@@ -7,6 +7,7 @@
 #include <dgraft/stored_state.h>
 
 #include "last_load.h"
+#include "lineage.h"
 #include "node/directory/marker_files.h"
 #include "node/state/machine_stream.h"
 #include "stored_archive.h"
@@ -326,7 +327,7 @@ uint64_t dgraft_restore_origin(const struct dgraft_inspect_summary *summary, con
     for (size_t i = 0; i < 3; i++) {
         dgraft_put_u64(bytes + 8 * i, numbers[i]);
     }
-    return dgraft_snapshot_digest(bytes, sizeof bytes) | 1;
+    return lineage_keep(dgraft_snapshot_digest(bytes, sizeof bytes) | 1, lineage_of(summary->identity.cluster));
 }
 
 static enum dgraft_status load_directory(struct stored *stored, struct dgraft_why *why)

@@ -22,7 +22,12 @@ void dgraft_archive_name_write(struct archive_name *name)
     if (gmtime_r(&seconds, &parts) == NULL || strftime(date, sizeof date, "%Y%m%dT%H%M%SZ", &parts) == 0) {
         date[0] = '\0';
     }
-    (void)snprintf(name->text, sizeof name->text, "%s-%016" PRIx64 "-%" PRIu64, date, name->fingerprint, name->begin);
+    char salt[sizeof "-01234567"] = "";
+    if (name->salt != 0) {
+        (void)snprintf(salt, sizeof salt, "-%08" PRIx32, name->salt);
+    }
+    (void)snprintf(name->text, sizeof name->text, "%s-%016" PRIx64 "-%" PRIu64 "%s", date, name->fingerprint,
+                   name->begin, salt);
 }
 
 /* Only the way in which a name is written again shows that it has no signs, spaces or impossible dates. */
@@ -40,9 +45,11 @@ bool dgraft_archive_name_parse(const char *text, struct archive_name *name)
                        .tm_hour = clock / 10000,
                        .tm_min = clock / 100 % 100,
                        .tm_sec = clock % 100};
+    char *rest = NULL;
     *name = (struct archive_name){.time_s = (uint64_t)timegm(&parts),
                                   .fingerprint = strtoull(text + TIME_BYTES + 1, NULL, 16),
-                                  .begin = strtoull(text + TIME_BYTES + FINGERPRINT_BYTES + 2, NULL, 10)};
+                                  .begin = strtoull(text + TIME_BYTES + FINGERPRINT_BYTES + 2, &rest, 10)};
+    name->salt = *rest == '-' ? (uint32_t)strtoul(rest + 1, NULL, 16) : 0;
     dgraft_archive_name_write(name);
     return parts.tm_year >= 70 && strcmp(name->text, text) == 0;
 }
@@ -51,7 +58,7 @@ const char *dgraft_archive_path(const char *directory, const char *name, char pa
 {
     const size_t length = strlen(directory);
     const char *slash = length > 0 && directory[length - 1] == '/' ? "" : "/";
-    (void)snprintf(path, ARCHIVE_PATH_BYTES, "%.960s%s%.60s", directory, slash, name);
+    (void)snprintf(path, ARCHIVE_PATH_BYTES, "%.958s%s%.63s", directory, slash, name);
     return path;
 }
 
@@ -173,6 +180,7 @@ static void note_piece_header(void *context, const char *path, const struct dgra
     if (header->refusal == DGRAFT_ACCEPT && header->file_bytes == header->made_bytes) {
         piece->sequence = header->sequence;
         piece->identity = header->identity;
+        piece->chain = header->chain;
     }
 }
 
@@ -213,20 +221,10 @@ enum dgraft_status dgraft_archive_read_piece(struct dgraft_fs *fs, const char *p
     return status == DGRAFT_STATUS_NOT_FOUND || status == DGRAFT_STATUS_DAMAGED ? DGRAFT_OK : status;
 }
 
-struct folder_listing {
-    struct archive_folder *folder;
-    uint64_t pieces;
-};
-
 static int note_file_name(void *context, const char *name)
 {
-    struct folder_listing *listing = context;
-    struct archive_folder *folder = listing->folder;
-    const uint64_t sequence = dgraft_segment_sequence(name);
-    if (sequence >= ARCHIVE_FIRST_PIECE) {
-        listing->pieces++;
-        folder->newest = dgraft_max(folder->newest, sequence);
-    } else if (dgraft_snapshot_named(name).index > folder->backup.index) {
+    struct archive_folder *folder = context;
+    if (dgraft_snapshot_named(name).index > folder->backup.index) {
         folder->backup = dgraft_snapshot_named(name);
     } else if (strcmp(name, DGRAFT_STATE_FILE) == 0) {
         folder->has_state = true;
@@ -259,13 +257,13 @@ static int check_backup_size(struct dgraft_disk *disk, struct archive_folder *fo
 
 /* Returns the sequence of the first piece that is missing. A listing alone is no proof: it may skip a file that is added
  * meanwhile. */
-static uint64_t find_hole(struct dgraft_disk *disk, uint64_t newest)
+static uint64_t find_hole(struct dgraft_disk *disk, const struct archive_runs *runs)
 {
     uint64_t sequence = ARCHIVE_FIRST_PIECE;
-    for (int file = 0; sequence <= newest; sequence++) {
+    for (int file = 0; sequence <= runs->newest; sequence++) {
         char name[DGRAFT_SEGMENT_NAME_BYTES];
-        dgraft_segment_name(sequence, name);
-        if ((file = dgraft_disk_open(disk, name, DGRAFT_FS_READ)) == -ENOENT) {
+        if ((file = dgraft_disk_open(disk, dgraft_archive_piece_name(runs, sequence, name), DGRAFT_FS_READ)) ==
+            -ENOENT) {
             break;
         }
         dgraft_disk_close(disk, file);
@@ -273,28 +271,36 @@ static uint64_t find_hole(struct dgraft_disk *disk, uint64_t newest)
     return sequence;
 }
 
-/* Finds the last intact piece before `end`. The time of its last entry may be in an earlier one. */
-static enum dgraft_status read_last_piece(struct dgraft_disk *disk, uint64_t end, struct archive_piece *last,
+/* Finds the last intact piece before `end`. The time of its last entry may be in an earlier one, which is found by
+ * bisection, because an idle cluster leaves many empty pieces. */
+static enum dgraft_status read_last_piece(struct dgraft_disk *disk, uint64_t end, struct archive_folder *folder,
                                           struct dgraft_why *why)
 {
-    for (uint64_t sequence = end - 1; sequence >= ARCHIVE_FIRST_PIECE && last->log_time_ns == 0; sequence--) {
+    struct archive_piece *last = &folder->last;
+    uint64_t low = ARCHIVE_FIRST_PIECE; /* that piece is one from here, and before `end` */
+    while (low < end && last->log_time_ns == 0) {
+        const uint64_t sequence = last->sequence == 0 ? end - 1 : low + (end - low) / 2;
         char name[DGRAFT_SEGMENT_NAME_BYTES];
         char path[ARCHIVE_PATH_BYTES];
         struct archive_piece piece;
-        dgraft_segment_name(sequence, name);
-        const enum dgraft_status status =
-            dgraft_archive_read_piece(disk->fs, dgraft_archive_path(disk->directory, name, path), &piece, why);
+        (void)dgraft_archive_path(disk->directory, dgraft_archive_piece_name(&folder->runs, sequence, name), path);
+        const enum dgraft_status status = dgraft_archive_read_piece(disk->fs, path, &piece, why);
         if (status != DGRAFT_OK) {
             return status;
         }
 
-        if (piece.sequence != sequence) {
-            *last = (struct archive_piece){.sequence = 0}; /* a hole */
+        if (piece.sequence != sequence) { /* a hole */
+            *last = (struct archive_piece){.sequence = 0};
+            low = ARCHIVE_FIRST_PIECE;
         } else if (last->sequence == 0) {
             *last = piece;
+        } else if (piece.mark.floor.index < last->mark.floor.index) {
+            low = sequence + 1;
+            continue;
         } else {
             last->log_time_ns = piece.log_time_ns;
         }
+        end = sequence;
     }
     return DGRAFT_OK;
 }
@@ -303,11 +309,11 @@ enum dgraft_status dgraft_archive_read_folder(struct dgraft_fs *fs, const char *
                                               struct dgraft_why *why)
 {
     struct dgraft_disk disk;
-    struct folder_listing listing = {.folder = folder};
-    *folder = (struct archive_folder){.newest = 0};
+    const struct archive_runs *runs = &folder->runs;
+    *folder = (struct archive_folder){.has_state = false};
     dgraft_disk_init(&disk, fs, path);
 
-    int error = fs->ops->list(fs, path, note_file_name, &listing);
+    int error = dgraft_archive_find_runs(fs, path, &folder->runs, note_file_name, folder);
     folder->has_snapshot_file = folder->backup.index != 0;
     if (error == 0 && folder->has_snapshot_file) {
         error = check_backup_size(&disk, folder);
@@ -315,7 +321,5 @@ enum dgraft_status dgraft_archive_read_folder(struct dgraft_fs *fs, const char *
     if (error != 0 && error != -ENOENT && error != -ENOTDIR) {
         return dgraft_why_errno(why, &disk, "read", "", error);
     }
-
-    const bool has_all = listing.pieces + ARCHIVE_FIRST_PIECE == folder->newest + 1;
-    return read_last_piece(&disk, has_all ? folder->newest + 1 : find_hole(&disk, folder->newest), &folder->last, why);
+    return read_last_piece(&disk, runs->has_all ? runs->newest + 1 : find_hole(&disk, runs), folder, why);
 }

@@ -1,6 +1,7 @@
 /* Inspects a single file for storage_inspect.c: determines its type, and checks as much as is possible without the rest
  * of its directory. */
 #include "inspect_pass.h"
+#include "storage/archive/archive_files.h"
 #include "storage/log/segment_pool.h"
 #include "storage/recovery/recovery.h"
 #include "wire/posix/min_max.h"
@@ -144,7 +145,7 @@ enum dgraft_status dgraft_inspect_file(struct dgraft_inspect_pass *pass, const c
     }
 
     struct dgraft_inspect_segment segment = {
-        .sequence = dgraft_segment_sequence(last_part(path)), .newest = true, .limit = UINT64_MAX};
+        .sequence = dgraft_archive_piece_named(last_part(path)).first, .newest = true, .limit = UINT64_MAX};
     const enum dgraft_status status = dgraft_inspect_header(pass, 0, &segment);
     if (status != DGRAFT_OK) {
         return status;

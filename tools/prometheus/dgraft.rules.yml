@@ -504,15 +504,15 @@ groups:
       # Raise the threshold if `--every` is over half of it. Drop this rule if you keep no archive.
       - alert: DgraftArchiveBehind
         expr: >
-          group by (job, instance) (dgraft_archive_age_seconds > 60)
+          group by (job, instance) (dgraft_archive_age_seconds > 60 or dgraft_archive_healthy == 0)
           or (instance:dgraft_archiver:known unless on (job, instance) dgraft_archive_age_seconds)
           or absent(instance:dgraft_archiver:known)
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ with $labels.instance }}The archive of {{ . }} is over a minute old, or its archiver gives no metrics.
-            Its log says why.{{ else }}No archiver is scraped. Run `raftctl archive` with --http.{{ end }}
+            {{ with $labels.instance }}The archive of {{ . }} is not healthy, or its archiver gives no metrics.
+            Its /health and its log say why.{{ else }}No archiver is scraped. Run `raftctl archive` with --http.{{ end }}
 
       - alert: DgraftArchiveGap
         expr: >

@@ -52,7 +52,8 @@ raftctl_folder(format LINKS raftctl_common dgraft_status
 raftctl_folder(key LINKS raftctl_common
     SOURCES command_key.c)
 raftctl_folder(inspect LINKS raftctl_format
-    SOURCES command_inspect.c inspect_archive.c inspect_follow.c inspect_hint.c inspect_json.c inspect_other.c
+    SOURCES command_inspect.c inspect_archive.c inspect_archive_end.c inspect_follow.c inspect_hint.c inspect_json.c
+        inspect_other.c
             inspect_payload.c inspect_history.c inspect_object.c inspect_row.c inspect_run.c inspect_sessions.c inspect_text.c
             inspect_path.c inspect_verdict.c)
 raftctl_folder(log LINKS raftctl_inspect PkgConfig::DGRAFT_XXHASH

@@ -83,7 +83,7 @@ struct dgraft_stored_state {
  *
  * Of an archive, the newest folder that has the point is loaded, and `end` covers all of its folders. NOT_FOUND: a gap,
  * a missing file or damage lies before the point, or before the end if there is no limit. FOREIGN: two clusters in it
- * have that point. */
+ * have that point, ran at the same time, or were not restored from each other. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_stored_state_load_to(struct dgraft_fs *fs,
                                                                const struct dgraft_stored_source *source,
                                                                const struct dgraft_state_machine *machine,

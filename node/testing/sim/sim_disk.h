@@ -14,7 +14,7 @@
 
 #define SIM_DISK_FIRST_SLOTS 1024 /* beyond so many, `inodes` and `names` move */
 #define SIM_DISK_OPEN_MAX    64
-#define SIM_DISK_PATH_BYTES  96
+#define SIM_DISK_PATH_BYTES  112
 #define SIM_DISK_NAMES_MAX   512 /* changes of names not yet synced */
 
 /* How often an operation misbehaves, per million. */

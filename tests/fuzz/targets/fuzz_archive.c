@@ -24,7 +24,7 @@ static size_t path_count;
 static int note_file(void *folder, const char *name)
 {
     require(path_count < FILES_MAX);
-    (void)snprintf(paths[path_count++], MEMORY_PATH_BYTES, "a/%.44s/%.45s", (const char *)folder, name);
+    (void)snprintf(paths[path_count++], MEMORY_PATH_BYTES, "a/%.50s/%.42s", (const char *)folder, name);
     return 0;
 }
 

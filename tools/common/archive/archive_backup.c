@@ -110,7 +110,7 @@ enum archive_adoption archive_backup_adopt(struct archiver *archiver, const stru
     const struct archive_tip tip = archiver_tip(archiver);
     const dgraft_index index = backup->header.snapshot.position.index;
     char folder[ARCHIVE_PATH_BYTES];
-    if (!tip.is_open || tip.is_complete) {
+    if (!tip.awaits_backup || tip.is_complete) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_GONE, "its folder has ended meanwhile");
         return ARCHIVE_REFUSED;
     }
@@ -134,9 +134,17 @@ enum archive_adoption archive_backup_adopt(struct archiver *archiver, const stru
 
     (void)pthread_mutex_lock(&archiver->lock);
     archiver->backed_up = tip.folder;
+    archiver->backup_failure.code = DGRAFT_OK;
     archiver->backup_bytes = backup->header.snapshot.size;
     (void)pthread_mutex_unlock(&archiver->lock);
     archiver_log(archiver, DGRAFT_LOG_INFO, "folder %s has its backup, of entry %" PRIu64 ", and can be restored",
                  tip.folder.text, index);
     return ARCHIVE_ADOPTED;
+}
+
+void archive_backup_fail(struct archiver *archiver, const struct dgraft_why *why)
+{
+    (void)pthread_mutex_lock(&archiver->lock);
+    archiver->backup_failure = *why;
+    (void)pthread_mutex_unlock(&archiver->lock);
 }

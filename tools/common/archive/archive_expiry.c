@@ -1,4 +1,4 @@
-/* Checks the newest folder, and deletes those that the keeping time no longer needs (archiver.h).
+/* Deletes the folders that the keeping time no longer needs (archiver.h).
  *
  * A folder expires when its last piece is older than that time, by the archive's own clock, so a jump of the time of
  * day shortens nothing. A folder with a backup is deleted only if a *successor* of its cluster is intact: the oldest
@@ -17,6 +17,7 @@ struct sweep {
     struct dgraft_fs *fs;
     struct stored_folders list;
     struct archive_tip tip;
+    struct archive_expiry *expiry;
     uint64_t run_ns;
     const struct stored_folder *verified; /* the successor that was read last, and whether it is intact */
     bool is_intact;
@@ -37,7 +38,8 @@ static uint64_t ended_run_ns(const struct sweep *sweep, size_t place)
 static bool has_expired(const struct sweep *sweep, size_t place)
 {
     const bool is_in_use =
-        place + 1 == sweep->list.count || sweep->list.names[place].time_s >= sweep->tip.in_use_from_s;
+        place + 1 == sweep->list.count ||
+        (sweep->tip.in_use_from_s != 0 && sweep->list.names[place].time_s >= sweep->tip.in_use_from_s);
     const uint64_t age_ns = dgraft_sub_or_zero(sweep->run_ns, ended_run_ns(sweep, place));
     return !is_in_use && age_ns >= sweep->archiver->options.keep_ns;
 }
@@ -58,44 +60,15 @@ static const struct stored_folder *find_successor(const struct sweep *sweep, siz
     return successor;
 }
 
-/* Returns OK, DAMAGED, or why it cannot be read. */
-static enum dgraft_status verify_folder(struct dgraft_fs *fs, const struct stored_folder *folder)
-{
-    struct archive_view view;
-    struct dgraft_inspect_summary summary;
-    const struct dgraft_inspect_visitor silent = {.context = NULL};
-    if (!archive_folder_is_complete(&folder->files) || archive_folder_has_hole(&folder->files)) {
-        return DGRAFT_STATUS_DAMAGED;
-    }
-
-    const enum dgraft_status status =
-        dgraft_inspect(dgraft_archive_view(&view, fs, folder->files.newest), folder->path, &silent, &summary, NULL);
-    return status == DGRAFT_OK && (summary.damages != 0 || summary.snapshot.index == 0) ? DGRAFT_STATUS_DAMAGED
-                                                                                        : status;
-}
-
-void archive_scrub(struct archiver *archiver)
-{
-    struct dgraft_fs *fs = archiver->options.system->fs;
-    const struct archive_tip tip = archiver_tip(archiver);
-    struct stored_folder folder;
-    if (tip.is_open && tip.is_complete &&
-        dgraft_stored_read_folder(fs, archiver->options.root, tip.folder.text, &folder, NULL) == DGRAFT_OK &&
-        (folder.last.position.index < tip.last || verify_folder(fs, &folder) == DGRAFT_STATUS_DAMAGED)) {
-        (void)pthread_mutex_lock(&archiver->lock);
-        archiver->damaged = tip.folder;
-        (void)pthread_mutex_unlock(&archiver->lock);
-    }
-}
-
 static bool verify_successor(struct sweep *sweep, const struct stored_folder *folder)
 {
     if (sweep->verified == folder) {
         return sweep->is_intact;
     }
 
+    struct dgraft_why why;
     sweep->verified = folder;
-    sweep->is_intact = verify_folder(sweep->fs, folder) == DGRAFT_OK;
+    sweep->is_intact = archive_verify_folder(sweep->fs, folder->path, &why) == DGRAFT_OK;
     if (!sweep->is_intact) {
         archiver_log(sweep->archiver, DGRAFT_LOG_ERROR,
                      "%s is damaged, so the folders before it are kept; `raftctl inspect` says more", folder->path);
@@ -140,13 +113,32 @@ static int remove_folder(const struct node_system *system, const char *folder)
     return error == 0 ? system->remove_directory(system->context, folder) : error;
 }
 
+/* The default would have deleted a folder that is overdue at the start, so an earlier archiver had another --keep. */
+static bool is_spared(struct sweep *sweep, size_t place)
+{
+    const struct archiver_options *options = &sweep->archiver->options;
+    const struct archive_name *name = &sweep->list.names[place];
+    if (!options->is_keep_assumed || ended_run_ns(sweep, place) + options->keep_ns > sweep->tip.opened_run_ns) {
+        return false;
+    }
+
+    if (name->time_s > sweep->expiry->spared_s) {
+        sweep->expiry->spared_s = name->time_s;
+        archiver_log(sweep->archiver, DGRAFT_LOG_WARNING,
+                     "keeps folder %s, which is older than the default of --keep; give that option to let it expire",
+                     name->text);
+    }
+    return true;
+}
+
 /* Returns whether the folder can no longer be restored. */
 static bool expire_folder(struct sweep *sweep, size_t place)
 {
     const struct stored_folder *folder = &sweep->list.items[place];
     const struct stored_folder *successor = find_successor(sweep, place);
-    if (!has_expired(sweep, place) ||
-        (folder->files.has_snapshot_file && (successor == NULL || !verify_successor(sweep, successor)))) {
+    const bool needs_successor = folder->files.has_snapshot_file;
+    if (!has_expired(sweep, place) || (needs_successor && successor == NULL) || is_spared(sweep, place) ||
+        (needs_successor && !verify_successor(sweep, successor))) {
         return false;
     }
 
@@ -159,13 +151,15 @@ static bool expire_folder(struct sweep *sweep, size_t place)
     return true;
 }
 
-struct archive_expiry archive_expire(struct archiver *archiver)
+void archive_expire(struct archiver *archiver, struct archive_expiry *expiry)
 {
     const struct archiver_options *options = &archiver->options;
-    struct sweep sweep = {.archiver = archiver, .fs = options->system->fs, .tip = archiver_tip(archiver)};
+    struct sweep sweep = {
+        .archiver = archiver, .fs = options->system->fs, .tip = archiver_tip(archiver), .expiry = expiry};
     const dgraft_time_ns now_ns = archiver_clock_ns(archiver);
-    struct archive_expiry expiry = {.next_at_ns = now_ns + dgraft_min(LOOK_AGAIN_NS, options->keep_ns)};
     struct dgraft_why why;
+    expiry->next_at_ns = now_ns + dgraft_min(LOOK_AGAIN_NS, options->keep_ns);
+    expiry->oldest_ns = 0;
     sweep.run_ns = now_ns + sweep.tip.run_offset_ns;
     if (dgraft_stored_read_folders(sweep.fs, options->root, &sweep.list, &why) != DGRAFT_OK) {
         archiver_log(archiver, DGRAFT_LOG_ERROR, "cannot look for old folders: %s", why.text);
@@ -176,16 +170,15 @@ struct archive_expiry archive_expire(struct archiver *archiver)
         if (expire_folder(&sweep, i)) {
             continue;
         }
-        if (expiry.oldest_ns == 0 && archive_folder_is_complete(&folder->files)) {
-            expiry.oldest_ns = folder->first.log_time_ns;
+        if (expiry->oldest_ns == 0 && archive_folder_is_complete(&folder->files)) {
+            expiry->oldest_ns = folder->first.log_time_ns;
         }
 
         const uint64_t expires_ns = ended_run_ns(&sweep, i) + options->keep_ns;
         if (expires_ns > sweep.run_ns) {
-            expiry.next_at_ns = dgraft_min(expiry.next_at_ns, now_ns + (expires_ns - sweep.run_ns));
+            expiry->next_at_ns = dgraft_min(expiry->next_at_ns, now_ns + (expires_ns - sweep.run_ns));
         }
     }
 
     dgraft_stored_free_folders(&sweep.list);
-    return expiry;
 }

@@ -4,6 +4,7 @@
 #include "node/directory/marker_files.h"
 #include "node/state/file_write.h"
 #include "storage/names/file_names.h"
+#include "storage/room/space_rules.h"
 #include "wire/posix/min_max.h"
 #include "wire/posix/time_units.h"
 
@@ -16,6 +17,10 @@
 #define MEMBER_LOG_BYTES (UINT64_C(256) << 20)
 #define RESERVE_PART     10u
 
+/* The same for inodes. The least number is above that at which a member begins to save them. */
+#define MEMBER_INODES     4096u
+#define MEMBER_INODES_MIN (SPACE_INODES_RESERVED * 3 / 2)
+
 #define FOLDER_BYTES 32768u /* of a new one, with its first piece */
 
 /* After a start, so many earlier pieces are counted at a time: a day's would delay the next one. */
@@ -27,16 +32,41 @@ enum dgraft_status archive_file_error(struct dgraft_why *why, const char *verb, 
                           path, strerror(-error));
 }
 
-uint64_t archive_room_bytes(struct dgraft_fs *fs, int file, uint64_t backup_bytes)
+uint64_t archive_room_bytes(struct dgraft_fs *fs, int file, uint64_t backup_bytes, enum archive_reserve reserve)
 {
+    const struct volume_inodes inodes = space_count_inodes(fs, file);
+    if (inodes.free <=
+        dgraft_max(dgraft_min(MEMBER_INODES, inodes.total / RESERVE_PART), MEMBER_INODES_MIN) / reserve) {
+        return 0;
+    }
+
     const int64_t free_bytes = fs->ops->free_bytes != NULL ? fs->ops->free_bytes(fs, file) : -1;
     const int64_t volume_bytes = fs->ops->volume_bytes != NULL ? fs->ops->volume_bytes(fs, file) : -1;
     if (free_bytes < 0 || volume_bytes <= 0) {
         return UINT64_MAX;
     }
 
-    const uint64_t reserve = dgraft_min(MEMBER_LOG_BYTES + 2 * backup_bytes, (uint64_t)volume_bytes / RESERVE_PART);
-    return dgraft_sub_or_zero((uint64_t)free_bytes, reserve);
+    const uint64_t whole = dgraft_min(MEMBER_LOG_BYTES + 2 * backup_bytes, (uint64_t)volume_bytes / RESERVE_PART);
+    return dgraft_sub_or_zero((uint64_t)free_bytes, whole / reserve);
+}
+
+bool archive_writer_has_expired(const struct archive_writer *writer)
+{
+    const uint64_t run_ns = archive_run_ns(writer->system, writer->run_offset_ns);
+    return writer->grown_run_ns != 0 && dgraft_sub_or_zero(run_ns, writer->grown_run_ns) >= writer->keep_ns;
+}
+
+enum archive_reserve archive_writer_reserve(const struct archive_writer *writer)
+{
+    const bool has_complete = writer->newest.is_complete || open_folder_is_open(&writer->older);
+    return !has_complete && archive_writer_has_expired(writer) ? ARCHIVE_RESERVE_HALF : ARCHIVE_RESERVE_WHOLE;
+}
+
+/* The rest is for the time in which the next folder waits for its backup. */
+bool archive_writer_is_worn(const struct archive_writer *writer)
+{
+    return writer->newest.runs.count >= ARCHIVE_RUNS_MAX / 2 ||
+           writer->newest.last.sequence >= ARCHIVE_SEQUENCE_MAX / 2;
 }
 
 /* Returns the size of a file, or a negative errno. */
@@ -92,9 +122,12 @@ static int fill_draft(struct dgraft_fs *fs, const char *folder, int file, const 
 
 static enum dgraft_status check_room(const struct archive_writer *writer, uint64_t bytes, struct dgraft_why *why)
 {
-    if (bytes > archive_room_bytes(writer->system->fs, writer->lock, writer->backup_bytes)) {
+    if (bytes >
+        archive_room_bytes(writer->system->fs, writer->lock, writer->backup_bytes, archive_writer_reserve(writer))) {
         return dgraft_why_set(why, DGRAFT_STATUS_FULL,
-                              "the volume of %.300s is almost full; free some space, or shorten --keep", writer->root);
+                              "the volume of %.300s is almost full, or out of inodes; free some, or shorten --keep and "
+                              "--backup-every",
+                              writer->root);
     }
     return DGRAFT_OK;
 }
@@ -114,7 +147,7 @@ static enum dgraft_status write_file(const struct archive_writer *writer, const 
     return error < 0 ? archive_file_error(why, "write", draft, error) : DGRAFT_OK;
 }
 
-static enum dgraft_status write_piece(const struct archive_writer *writer, struct open_folder *folder,
+static enum dgraft_status write_piece(struct archive_writer *writer, struct open_folder *folder,
                                       struct archive_records records, struct dgraft_why *why)
 {
     uint8_t head[ARCHIVE_HEAD_BYTES];
@@ -124,12 +157,17 @@ static enum dgraft_status write_piece(const struct archive_writer *writer, struc
     records.through_ns = dgraft_max(records.through_ns, piece.through_ns);
     records.run_ns = archive_run_ns(writer->system, writer->run_offset_ns);
     dgraft_archive_encode_piece(&piece, &records, head, tail);
-    dgraft_segment_name(piece.sequence, name);
+    (void)dgraft_archive_piece_name(&folder->runs, piece.sequence, name);
+    if (piece.sequence > ARCHIVE_SEQUENCE_MAX) {
+        return archive_file_error(why, "add a piece to", folder->path, -EFBIG);
+    }
 
     const struct iovec parts[] = {
         {head, sizeof head}, {(void *)(uintptr_t)records.bytes, records.size}, {tail, sizeof tail}};
     const enum dgraft_status status = write_file(writer, folder->path, name, parts, 3, why);
     if (status == DGRAFT_OK) {
+        writer->written = folder->name;
+        writer->grown_run_ns = folder->is_complete ? piece.run_ns : writer->grown_run_ns;
         folder->last = piece;
         folder->log_bytes += sizeof head + records.size + sizeof tail;
     }
@@ -150,8 +188,8 @@ enum dgraft_status archive_writer_append(struct archive_writer *writer, struct a
 }
 
 /* The first piece comes last: a folder without it is never continued. */
-static enum dgraft_status fill_folder(const struct archive_writer *writer, struct open_folder *folder,
-                                      const char *program, struct dgraft_why *why)
+static enum dgraft_status fill_folder(struct archive_writer *writer, struct open_folder *folder, const char *program,
+                                      struct dgraft_why *why)
 {
     uint8_t state[ARCHIVE_STATE_BYTES];
     uint8_t marker[DGRAFT_MARKER_BYTES_MAX];
@@ -169,6 +207,36 @@ static enum dgraft_status fill_folder(const struct archive_writer *writer, struc
     return status;
 }
 
+static enum dgraft_status draw_number(const struct archive_writer *writer, uint64_t *number, struct dgraft_why *why)
+{
+    return writer->system->draw(writer->system->context, number)
+               ? DGRAFT_OK
+               : dgraft_why_set(why, DGRAFT_STATUS_IO, "the system gives no random numbers");
+}
+
+/* A cluster that has followed another one without a proof must still do so when the folders that show it have expired. */
+static enum dgraft_status choose_salt(const struct archive_writer *writer, struct archive_name *name,
+                                      struct dgraft_why *why)
+{
+    struct archive_list list;
+    uint64_t number = 0;
+    bool has_other = false;
+    bool is_unproven = false;
+    const enum dgraft_status status = dgraft_archive_list(writer->system->fs, writer->root, &list, why);
+    for (size_t i = 0; i < list.count; i++) {
+        const bool is_same = list.names[i].fingerprint == name->fingerprint;
+        has_other = has_other || !is_same;
+        is_unproven = is_unproven || (is_same && has_other && archive_name_needs_no_proof(&list.names[i]));
+    }
+    free(list.names);
+    if (status != DGRAFT_OK || draw_number(writer, &number, why) != DGRAFT_OK) {
+        return DGRAFT_STATUS_IO;
+    }
+
+    name->salt = (uint32_t)(number % (UINT32_MAX / 2) + 1) * 2 + (is_unproven ? ARCHIVE_UNPROVEN : 0);
+    return DGRAFT_OK;
+}
+
 enum dgraft_status archive_writer_begin(struct archive_writer *writer, uint64_t fingerprint,
                                         struct dgraft_identity identity, const char *program,
                                         struct dgraft_log_point begin, struct dgraft_why *why)
@@ -178,18 +246,18 @@ enum dgraft_status archive_writer_begin(struct archive_writer *writer, uint64_t 
     if (check_room(writer, FOLDER_BYTES, why) != DGRAFT_OK) {
         return DGRAFT_STATUS_FULL;
     }
-    if (!system->draw(system->context, &identity.store)) {
-        return dgraft_why_set(why, DGRAFT_STATUS_IO, "the system gives no random numbers");
+    struct archive_name name = {.fingerprint = fingerprint, .begin = begin.position.index};
+    if (draw_number(writer, &identity.store, why) != DGRAFT_OK || choose_salt(writer, &name, why) != DGRAFT_OK) {
+        return DGRAFT_STATUS_IO;
     }
     identity.store |= 1;
 
     /* Names order the folders, also if the clock has been set back. */
     writer->named_s = dgraft_max(system->wall_ns(system->context) / NS_PER_S, writer->named_s + 1);
+    name.time_s = writer->named_s;
+    dgraft_archive_name_write(&name);
     struct open_folder folder = {
-        .name = {.time_s = writer->named_s, .fingerprint = fingerprint, .begin = begin.position.index},
-        .last = dgraft_archive_origin(&identity, begin.position),
-        .begin = begin};
-    dgraft_archive_name_write(&folder.name);
+        .name = name, .last = dgraft_archive_origin(&identity, begin.position), .begin = begin};
     int error = fs->ops->make_directory(fs, dgraft_archive_path(writer->root, folder.name.text, folder.path));
     if (error < 0 || (error = fs->ops->sync_directory(fs, writer->root)) < 0) {
         return archive_file_error(why, "make", folder.path, error);
@@ -199,33 +267,22 @@ enum dgraft_status archive_writer_begin(struct archive_writer *writer, uint64_t 
     if (status == DGRAFT_OK) {
         folder.began_run_ns = folder.last.run_ns;
         folder.last.log_time_ns = begin.log_time_ns;
-        writer->older = writer->newest;
+        writer->older = writer->newest.is_complete ? writer->newest : writer->older;
         writer->newest = folder;
+        writer->begun_s = name.time_s;
     }
     return status;
 }
 
-/* Publishes the draft of the next piece, if it is whole. It may have had its name before a power failure, and been
- * copied: other bytes must never get that name. */
-static enum dgraft_status finish_draft(struct dgraft_fs *fs, struct open_folder *folder, struct dgraft_why *why)
+/* The next piece may have existed before a power failure or a rollback, and been copied, so it needs another name. */
+static enum dgraft_status begin_run(const struct archive_writer *writer, struct open_folder *folder,
+                                    struct dgraft_why *why)
 {
-    char name[DGRAFT_SEGMENT_NAME_BYTES];
-    char draft[ARCHIVE_PATH_BYTES];
-    struct archive_piece piece;
-    dgraft_segment_name(folder->last.sequence + 1, name);
-    const enum dgraft_status status = dgraft_archive_read_piece(fs, name_draft(folder->path, name, draft), &piece, why);
-    if (status != DGRAFT_OK || piece.sequence != folder->last.sequence + 1) {
-        return status;
-    }
-
-    int error = fill_draft(fs, folder->path, fs->ops->open(fs, draft, DGRAFT_FS_WRITE), NULL, 0);
-    if (error < 0 || (error = archive_publish(fs, draft, folder->path, name)) < 0) {
-        return archive_file_error(why, "write", draft, error);
-    }
-
-    piece.log_time_ns = dgraft_max(piece.log_time_ns, folder->last.log_time_ns);
-    folder->last = piece;
-    return DGRAFT_OK;
+    uint64_t number = 0;
+    const enum dgraft_status status = draw_number(writer, &number, why);
+    folder->runs.items[folder->runs.count++] =
+        (struct archive_run){.first = folder->last.sequence + 1, .id = (uint32_t)(number % (ARCHIVE_RUN_IDS - 1) + 1)};
+    return status;
 }
 
 /* Opens a folder unless it has lost files. *files says what it has. */
@@ -244,8 +301,12 @@ static enum dgraft_status resume_folder(struct archive_writer *writer, const str
     if (writer->run_offset_ns == 0) {
         writer->run_offset_ns = files->last.run_ns - writer->system->driver_ns(writer->system->context);
     }
-    folder->is_complete = archive_folder_is_complete(files);
-    if (!files->has_state || archive_folder_has_hole(files) || files->has_snapshot_file != folder->is_complete) {
+    const bool is_complete = archive_folder_is_complete(files);
+    if (is_complete) {
+        writer->grown_run_ns = dgraft_max(writer->grown_run_ns, files->last.run_ns);
+    }
+    if (!files->has_state || archive_folder_has_hole(files) || files->has_snapshot_file != is_complete ||
+        files->runs.count == ARCHIVE_RUNS_MAX || files->last.sequence >= ARCHIVE_SEQUENCE_MAX) {
         return DGRAFT_OK;
     }
 
@@ -269,9 +330,10 @@ static enum dgraft_status resume_folder(struct archive_writer *writer, const str
     folder->last = files->last;
     folder->last.log_time_ns = dgraft_max(folder->last.log_time_ns, folder->begin.log_time_ns);
     writer->backup_bytes = dgraft_max(writer->backup_bytes, files->backup_bytes);
-    status = finish_draft(fs, folder, why);
+    folder->is_complete = is_complete;
+    folder->runs = files->runs;
     folder->uncounted = folder->last.sequence;
-    return status;
+    return begin_run(writer, folder, why);
 }
 
 /* Takes the newest folder that has a piece off the list, and opens it if it can. */
@@ -281,7 +343,7 @@ static enum dgraft_status resume_next(struct archive_writer *writer, struct arch
     while (list->count > 0) {
         struct archive_folder files;
         const enum dgraft_status status = resume_folder(writer, &list->names[--list->count], folder, &files, why);
-        if (status != DGRAFT_OK || files.newest != 0 || files.has_snapshot_file) {
+        if (status != DGRAFT_OK || files.runs.newest != 0 || files.has_snapshot_file) {
             return status;
         }
     }
@@ -304,18 +366,21 @@ static enum dgraft_status resume_folders(struct archive_writer *writer, struct d
         status = resume_next(writer, &list, &writer->newest, why);
     }
 
-    /* The older one goes on if it is the one that leads to the newest. */
-    if (status == DGRAFT_OK && !(open_folder_is_open(newest) && newest->is_complete)) {
+    /* The older one goes on if it is the one that leads to the newest. Folders between them never got their backups. */
+    while (status == DGRAFT_OK && !newest->is_complete && !older->is_complete && list.count > 0) {
         status = resume_next(writer, &list, older, why);
     }
     if (!open_folder_is_open(newest) || !older->is_complete || older->name.fingerprint != newest->name.fingerprint ||
-        older->last.mark.floor.index < newest->name.begin) {
+        older->last.mark.floor.index < newest->name.begin || older->last.log_time_ns < newest->begin.log_time_ns) {
         *older = (struct open_folder){.path = ""};
     }
 
     free(list.names);
     if (status == DGRAFT_OK && writer->run_offset_ns == 0) {
         writer->run_offset_ns = system->wall_ns(system->context) - system->driver_ns(system->context);
+    }
+    if (writer->run_offset_ns != 0 && writer->opened_run_ns == 0) {
+        writer->opened_run_ns = archive_run_ns(system, writer->run_offset_ns);
     }
     return status;
 }
@@ -386,13 +451,30 @@ static bool holds_lock(const struct archive_writer *writer)
     return measure_file(fs, writer->root, ARCHIVE_LOCK_FILE) != -ENOENT;
 }
 
+/* A directory that has lost both its lock and its newest folder is another one, such as the mount point of its volume. An
+ * archive that began there would look healthy, and lack the history. */
+static enum dgraft_status check_same_root(const struct archive_writer *writer, struct dgraft_why *why)
+{
+    char path[ARCHIVE_PATH_BYTES];
+    if (writer->written.time_s == 0 ||
+        measure_file(writer->system->fs, dgraft_archive_path(writer->root, writer->written.text, path),
+                     DGRAFT_STATE_FILE) >= 0) {
+        return DGRAFT_OK;
+    }
+    return dgraft_why_set(why, DGRAFT_STATUS_GONE,
+                          "%.300s was unmounted, replaced or emptied; put the archive back, or restart the archiver to "
+                          "begin a new one there",
+                          writer->root);
+}
+
 enum dgraft_status archive_writer_open(struct archive_writer *writer, struct dgraft_why *why)
 {
     enum dgraft_status status = DGRAFT_OK;
     archive_writer_end_folders(writer);
     if (!holds_lock(writer)) {
         archive_writer_close(writer);
-        status = make_root(writer, why);
+        status = check_same_root(writer, why);
+        status = status == DGRAFT_OK ? make_root(writer, why) : status;
     }
     if (status == DGRAFT_OK && writer->lock < 0) {
         status = lock_root(writer, why);
@@ -412,15 +494,18 @@ enum dgraft_status archive_writer_watch(struct archive_writer *writer, struct dg
 {
     struct dgraft_fs *fs = writer->system->fs;
     struct open_folder *folder = &writer->newest;
-    const int64_t size = measure_file(fs, folder->path, DGRAFT_STATE_FILE);
+    char name[DGRAFT_SEGMENT_NAME_BYTES];
+    int64_t size = measure_file(fs, folder->path, DGRAFT_STATE_FILE);
+    if (size >= 0) {
+        size = measure_file(fs, folder->path, dgraft_archive_piece_name(&folder->runs, folder->last.sequence, name));
+    }
     if (size < 0 || !holds_lock(writer)) {
         return archive_file_error(why, "find the files of", folder->path, size < 0 ? (int)size : -ENOENT);
     }
 
     for (unsigned i = 0; i < COUNTED_AT_ONCE && folder->uncounted >= ARCHIVE_FIRST_PIECE; i++) {
-        char name[DGRAFT_SEGMENT_NAME_BYTES];
-        dgraft_segment_name(folder->uncounted--, name);
-        const int64_t bytes = measure_file(fs, folder->path, name);
+        const int64_t bytes =
+            measure_file(fs, folder->path, dgraft_archive_piece_name(&folder->runs, folder->uncounted--, name));
         folder->log_bytes += bytes > 0 ? (uint64_t)bytes : 0;
     }
     return DGRAFT_OK;
@@ -429,6 +514,8 @@ enum dgraft_status archive_writer_watch(struct archive_writer *writer, struct dg
 void archive_writer_note_backup(struct archive_writer *writer, uint64_t bytes)
 {
     writer->newest.is_complete = true;
+    writer->begun_s = 0;
+    writer->grown_run_ns = writer->newest.last.run_ns;
     writer->backup_bytes = bytes;
     writer->older = (struct open_folder){.path = ""};
 }

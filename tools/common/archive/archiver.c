@@ -1,6 +1,7 @@
 /* Decides when pieces are written and folders begin, and keeps the age (archiver.h). */
 #include "archiver.h"
 
+#include "node/restore/stored_archive.h"
 #include "wire/posix/min_max.h"
 
 #include <inttypes.h>
@@ -14,14 +15,19 @@
 #define CONFIRM_MAX_NS NS_PER_S
 #define FINISH_MAX_NS  (3 * NS_PER_S)
 
+#define DAMAGE_TEXT "its files are missing or damaged"
+
+#define ADMIT_AGAIN_NS (5 * NS_PER_S) /* an operator may have moved the folders away */
+
 #define BACKUP_POLL_NS (100 * NS_PER_MS) /* how often to look whether the upkeep has stored a backup */
 
 void archiver_open(struct archiver *archiver, const struct archiver_options *options)
 {
-    *archiver = (struct archiver){.options = *options,
-                                  .writer = {.system = options->system, .root = options->root, .lock = -1},
-                                  .page_bytes = options->page_bytes,
-                                  .lock = PTHREAD_MUTEX_INITIALIZER};
+    *archiver = (struct archiver){
+        .options = *options,
+        .writer = {.system = options->system, .root = options->root, .keep_ns = options->keep_ns, .lock = -1},
+        .page_bytes = options->page_bytes,
+        .lock = PTHREAD_MUTEX_INITIALIZER};
     archiver->piece_at_ns = archiver_clock_ns(archiver);
 }
 
@@ -68,6 +74,8 @@ static bool fail_writing(struct archiver *archiver, const struct dgraft_why *why
     archiver->warned_at_ns = archiver->own_tip.cannot_write ? archiver->warned_at_ns : 0;
     note_problem(archiver, why->text);
     archiver->own_tip.cannot_write = true;
+    archiver->lacks_room = why->code == DGRAFT_STATUS_FULL;
+    archiver->own_tip.epoch += why->code != DGRAFT_STATUS_FULL; /* what a full volume has can still be restored */
     archiver->is_open = archiver->is_finishing = false;
     archiver->open_at_ns = archiver->now_ns + REOPEN_NS;
     archiver_drop_request(archiver, &archiver->for_present);
@@ -89,6 +97,7 @@ static void restart_records(struct archiver *archiver)
 static void report_gap(struct archiver *archiver, struct archive_name folder, const char *cause)
 {
     archiver->own_tip.gaps++;
+    archiver->own_tip.epoch++;
     archiver->own_tip.logged_at_ns = 0;
     archiver->ended = folder;
     archiver->oldest = (struct confirmation){0, 0};
@@ -99,7 +108,7 @@ static void report_gap(struct archiver *archiver, struct archive_name folder, co
 
 static void report_damage(struct archiver *archiver, struct archive_name folder)
 {
-    report_gap(archiver, folder, "its files are missing or damaged");
+    report_gap(archiver, folder, DAMAGE_TEXT);
     archiver->own_tip.fresh_at_ns = archiver->own_tip.fresh_index = 0;
 }
 
@@ -123,8 +132,13 @@ static enum dgraft_status open_archive(struct archiver *archiver, struct dgraft_
         archive_writer_end_folders(writer);
     } else if (folder.time_s != 0 && (has_lost_folder || !open_folder_is_open(&writer->newest))) {
         report_damage(archiver, folder);
+    } else if (archiver->lacks_room && archive_writer_has_expired(writer) &&
+               archive_writer_reserve(writer) == ARCHIVE_RESERVE_WHOLE) {
+        report_gap(archiver, folder, "its volume has been full for as long as folders are kept");
     }
 
+    tip->epoch += !archiver->lacks_room;
+    archiver->admitted = 0;
     archiver->is_open = true;
     archiver->newest = archiver->oldest = (struct confirmation){0, 0};
     archiver->for_present.next_at_ns = archiver->written_at_ns = 0;
@@ -153,7 +167,7 @@ static bool write_piece(struct archiver *archiver)
     }
     records->whole_bytes = 0;
     archiver->written_at_ns = archiver->now_ns;
-    archiver->own_tip.cannot_write = false;
+    archiver->own_tip.cannot_write = archiver->lacks_room = false;
     return true;
 }
 
@@ -194,10 +208,54 @@ static bool is_set_back(const struct archiver *archiver)
            (archiver->newest.index == cursor.position.index && archiver->present.log_time_ns != cursor.log_time_ns);
 }
 
+/* Returns whether the archive may follow the cluster that has answered. Otherwise `problem` says why not. */
+static bool admits_cluster(struct archiver *archiver)
+{
+    const struct open_folder *newest = &archiver->writer.newest;
+    const struct dgraft_identity *identity = &archiver->present.identity;
+    if (archiver->fingerprint == archiver->admitted || archiver->fingerprint == newest->name.fingerprint) {
+        return true;
+    }
+    if (archiver->own_tip.is_refusing && archiver->now_ns < archiver->admit_at_ns) {
+        return false;
+    }
+
+    struct stored_folders folders;
+    struct dgraft_why why;
+    const bool is_read =
+        dgraft_stored_read_folders(archiver->options.system->fs, archiver->options.root, &folders, &why) == DGRAFT_OK;
+    const struct stored_folder *stranger =
+        dgraft_stored_find_stranger(&folders, archiver->fingerprint, identity->cluster);
+    if (stranger != NULL) {
+        (void)dgraft_why_set(
+            &why, DGRAFT_STATUS_FOREIGN,
+            "cluster \"%s\" answers, but it is not the cluster \"%s\" that %.150s has, and nothing shows "
+            "that it was restored from that; correct --servers, or give the archiver another directory",
+            identity->cluster_name, stranger->files.last.identity.cluster_name, archiver->options.root);
+    }
+    dgraft_stored_free_folders(&folders);
+    if (is_read && stranger == NULL) {
+        archiver->admitted = archiver->fingerprint;
+        return true;
+    }
+
+    archiver->admit_at_ns = archiver->now_ns + ADMIT_AGAIN_NS;
+    archiver->warned_at_ns = archiver->own_tip.is_refusing ? archiver->warned_at_ns : 0;
+    note_problem(archiver, why.text);
+    return false;
+}
+
 /* Returns false after a failure to write, as the next two do. */
 static bool take_confirmation(struct archiver *archiver)
 {
     const struct open_folder *folder = &archiver->writer.newest;
+    archiver->own_tip.is_refusing = !admits_cluster(archiver);
+    if (archiver->own_tip.is_refusing) {
+        archiver->own_tip.reaches_leader = false;
+        archiver->newest = (struct confirmation){0, 0};
+        return true;
+    }
+
     if (open_folder_is_open(folder) && folder->name.fingerprint != archiver->fingerprint &&
         !end_at_gap(archiver, "another cluster answers now, as after a restore")) {
         return false;
@@ -247,13 +305,16 @@ static bool needs_new_folder(const struct archiver *archiver)
 {
     const struct archive_writer *writer = &archiver->writer;
     const struct open_folder *folder = &writer->newest;
-    if (!folder->is_complete || archiver->newest.asked_at_ns == 0 || archiver->is_finishing) {
+    if (!open_folder_is_open(folder) || archiver->newest.asked_at_ns == 0 || archiver->is_finishing) {
         return false;
+    }
+    if (!folder->is_complete) {
+        return folder->name.time_s != writer->begun_s; /* it would get no backup */
     }
 
     const uint64_t age_ns =
         dgraft_sub_or_zero(archive_run_ns(writer->system, writer->run_offset_ns), folder->began_run_ns);
-    return age_ns >= archiver->options.backup_every_ns ||
+    return age_ns >= archiver->options.backup_every_ns || archive_writer_is_worn(writer) ||
            folder->log_bytes > dgraft_max(archiver->options.folder_bytes, writer->backup_bytes);
 }
 
@@ -304,7 +365,7 @@ static void update_age(struct archiver *archiver)
     struct archive_tip *tip = &archiver->own_tip;
     const dgraft_index stored = archive_writer_end(writer).position.index;
     if (archiver->oldest.asked_at_ns != 0 && archiver->oldest.index <= stored) {
-        const bool has_newest = archiver->newest.index <= stored;
+        const bool has_newest = archiver->newest.asked_at_ns != 0 && archiver->newest.index <= stored;
         tip->logged_at_ns = has_newest ? archiver->newest.asked_at_ns : archiver->oldest.asked_at_ns;
         archiver->oldest = has_newest ? (struct confirmation){0, 0} : archiver->newest;
         if (archiver->warned_at_ns != 0 && !tip->cannot_write && tip->reaches_leader) {
@@ -320,9 +381,22 @@ static void update_age(struct archiver *archiver)
     }
 }
 
+/* The newest folder goes on, because its backup may be under way. */
+static void end_damaged_older(struct archiver *archiver)
+{
+    struct archive_tip *tip = &archiver->own_tip;
+    archiver_log(archiver, DGRAFT_LOG_WARNING, "the archive has a gap after folder %s: " DAMAGE_TEXT,
+                 archiver->writer.older.name.text);
+    archiver->writer.older = (struct open_folder){.path = ""};
+    tip->gaps++;
+    tip->epoch++;
+    tip->fresh_at_ns = tip->fresh_index = 0;
+}
+
 static void share_tip(struct archiver *archiver)
 {
     struct archive_writer *writer = &archiver->writer;
+    const struct open_folder *older = &writer->older;
     const struct open_folder *folder = &writer->newest;
     struct archive_tip *tip = &archiver->own_tip;
     (void)pthread_mutex_lock(&archiver->lock);
@@ -330,10 +404,13 @@ static void share_tip(struct archiver *archiver)
         archive_writer_note_backup(writer, archiver->backup_bytes);
     }
     const bool is_damaged = open_folder_is_open(folder) && archiver->damaged.time_s == folder->name.time_s;
+    const bool is_older_damaged = open_folder_is_open(older) && archiver->damaged.time_s == older->name.time_s;
     (void)pthread_mutex_unlock(&archiver->lock);
 
     if (is_damaged) {
         report_damage(archiver, folder->name);
+    } else if (is_older_damaged) {
+        end_damaged_older(archiver);
     }
     if (open_folder_is_open(folder)) {
         update_age(archiver);
@@ -342,9 +419,13 @@ static void share_tip(struct archiver *archiver)
         tip->begin = folder->begin;
         tip->last = folder->last.mark.floor.index;
         tip->is_complete = folder->is_complete;
-        tip->in_use_from_s = open_folder_is_open(&writer->older) ? writer->older.name.time_s : folder->name.time_s;
+        tip->in_use_from_s = open_folder_is_open(older) ? older->name.time_s : folder->name.time_s;
     }
     tip->is_open = open_folder_is_open(folder);
+    tip->awaits_backup = tip->is_open && folder->name.time_s == writer->begun_s;
+    tip->based_run_ns = folder->is_complete ? folder->began_run_ns : older->began_run_ns;
+    tip->reserve = archive_writer_reserve(writer);
+    tip->opened_run_ns = writer->opened_run_ns;
     tip->backup_bytes = writer->backup_bytes;
     tip->run_offset_ns = writer->run_offset_ns;
 

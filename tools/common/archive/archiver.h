@@ -1,8 +1,9 @@
-/* Follows a cluster's committed log into an archive (docs/decisions, 38). It has two halves, which may run on two
- * threads, and share only the *tip*:
+/* Follows a cluster's committed log into an archive (docs/decisions, 38). It has three parts, which may run on
+ * three threads, and share only the *tip*:
  *
  *   the follower   asks for the log, and writes pieces. It never waits for anything but its own small writes
- *   the upkeep     stores backups, and checks and deletes folders, which may take hours
+ *   the upkeep     stores backups, and deletes folders, which may take hours
+ *   the judge      asks what a restore would say
  *
  * The follower also asks for "now", which is a linearizable read, each second and before each piece. An answer is a
  * *confirmation*: once the archive has that entry, it holds every write that was confirmed before the question.
@@ -10,7 +11,8 @@
  *   archiver.c           when pieces are written and folders begin, and the age
  *   archiver_requests.c  the requests to the cluster
  *   archive_backup.c     compares a backup with the log, and stores it
- *   archive_expiry.c     checks the newest folder, and deletes old ones */
+ *   archive_expiry.c     deletes old folders
+ *   archive_verdict.c    the judge, and whether the archive is healthy */
 #ifndef ARCHIVER_H
 #define ARCHIVER_H
 
@@ -22,8 +24,12 @@
 
 #define ARCHIVER_TEXT_BYTES (2 * DGRAFT_WHY_BYTES)
 
+#define ARCHIVER_SERVERS_BYTES (16u + CLIENT_SERVERS_MAX * DGRAFT_ADDRESS_TEXT_BYTES)
+
+#define ARCHIVER_KEEP_FOREVER (UINT64_MAX / 4)
+
 /* The usual values of the options that only tests change. */
-#define ARCHIVER_IDLE_NS      (600 * NS_PER_S)
+#define ARCHIVER_IDLE_NS      (60 * NS_PER_S)
 #define ARCHIVER_PIECE_BYTES  (UINT64_C(4) << 20)
 #define ARCHIVER_FOLDER_BYTES (UINT64_C(1) << 30)
 #define ARCHIVER_PAGE_BYTES   (256u * 1024)
@@ -35,6 +41,7 @@ struct archiver_options {
     dgraft_time_ns every_ns;
     dgraft_time_ns backup_every_ns;
     dgraft_time_ns keep_ns;
+    bool is_keep_assumed;   /* it is only the default, and applies to no folder that is overdue at the start */
     dgraft_time_ns idle_ns; /* between two empty pieces */
     uint64_t piece_bytes;   /* so many records are written before their time */
     uint64_t folder_bytes;  /* a folder ends when its log exceeds this, and its backup */
@@ -50,6 +57,11 @@ struct archive_tip {
     struct dgraft_log_point begin;
     dgraft_index last; /* that it has on the disk */
     bool is_complete;
+    bool awaits_backup;    /* it is open, and may get one */
+    uint64_t epoch;        /* rises when the folders are opened or ended, so that earlier verdicts do not count */
+    uint64_t based_run_ns; /* when the open folder that is complete began; 0: there is none */
+    enum archive_reserve reserve;
+    uint64_t opened_run_ns;
     uint64_t in_use_from_s; /* folders with this time in their name, or a later one, may get pieces */
     uint64_t backup_bytes;
     uint64_t run_offset_ns; /* 0: the archive has not been opened yet */
@@ -60,8 +72,15 @@ struct archive_tip {
     uint64_t gaps;
     bool reaches_leader;
     bool cannot_write;
-    char problem[ARCHIVER_TEXT_BYTES];      /* empty: none */
-    char server[DGRAFT_ADDRESS_TEXT_BYTES]; /* that has answered last */
+    bool is_refusing;                  /* another cluster answers */
+    char problem[ARCHIVER_TEXT_BYTES]; /* empty: none */
+};
+
+/* What a restore of the newest state would say. */
+struct archive_verdict {
+    uint64_t epoch; /* of the tip; 0: there is no verdict */
+    bool restores;
+    struct dgraft_why why;
 };
 
 struct confirmation {
@@ -92,6 +111,7 @@ struct archiver {
     struct archive_writer writer;
     bool is_open;
     dgraft_time_ns open_at_ns;
+    bool lacks_room;           /* that is why the last write has failed */
     struct archive_name ended; /* the last folder that cannot be continued; that was reported */
 
     struct archiver_request for_present;
@@ -101,7 +121,9 @@ struct archiver {
     uint32_t page_bytes;
     struct archiver_records records;
 
-    uint64_t fingerprint; /* these two are from the newest confirmation */
+    uint64_t admitted;          /* the fingerprint of a cluster that the archive may follow; 0: none is known */
+    dgraft_time_ns admit_at_ns; /* when to look again at one that was refused */
+    uint64_t fingerprint;       /* these two are from the newest confirmation */
     struct feed_present present;
     struct confirmation newest;
     struct confirmation oldest; /* of those whose entry is not on the disk yet */
@@ -116,7 +138,10 @@ struct archiver {
     struct archive_tip tip;
     struct archive_name backed_up; /* the folder that has got its backup last */
     uint64_t backup_bytes;
-    struct archive_name damaged; /* the folder that the upkeep has found so */
+    struct dgraft_why backup_failure; /* since the last backup was stored; its code is OK if there was none */
+    struct archive_name damaged;      /* the folder that the judge has found so */
+    struct archive_verdict verdict;
+    char servers[ARCHIVER_SERVERS_BYTES]; /* that the follower knows, as for --servers; empty until one has answered */
 };
 
 /* archiver.c */
@@ -176,18 +201,47 @@ bool archive_backup_check(struct archiver *archiver, struct archive_backup *back
 enum archive_adoption archive_backup_adopt(struct archiver *archiver, const struct archive_backup *backup,
                                            struct dgraft_why *why);
 
+/* Notes why the newest folder has got no backup. The archive is not healthy until it has. */
+void archive_backup_fail(struct archiver *archiver, const struct dgraft_why *why);
+
 /* archive_expiry.c */
 
 struct archive_expiry {
+    uint64_t spared_s;         /* the time in the name of the newest folder that was reported as kept */
     dgraft_time_ns next_at_ns; /* when to call again, unless a folder begins or becomes complete before */
     uint64_t oldest_ns;        /* the log time of the oldest point that can be restored; 0: none */
 };
 
-/* Deletes the folders that `keep_ns` no longer needs, and logs why it cannot. */
-struct archive_expiry archive_expire(struct archiver *archiver);
+/* Deletes the folders that `keep_ns` no longer needs, and logs why it cannot. *expiry is all zero at first. */
+void archive_expire(struct archiver *archiver, struct archive_expiry *expiry);
 
-/* Reads all of the newest folder, if it is complete. If it is damaged, the follower begins another one. */
-void archive_scrub(struct archiver *archiver);
+/* archive_verdict.c */
+
+/* What the judge keeps between its calls. It is all zero at first. */
+struct archive_checks {
+    uint64_t epoch; /* these two are of the tip that it has judged */
+    bool was_complete;
+    dgraft_time_ns judge_at_ns;
+    struct archive_name read; /* the folder that it has found intact */
+    dgraft_time_ns read_at_ns;
+};
+
+/* Renews the verdict, if that is due. If an open folder is damaged, the follower ends it. */
+void archive_judge(struct archiver *archiver, struct archive_checks *checks);
+
+/* Reads a folder as a restore would. Returns OK; NOT_FOUND: it is damaged; or why it cannot be read. */
+DGRAFT_MUST_USE enum dgraft_status archive_verify_folder(struct dgraft_fs *fs, const char *path,
+                                                         struct dgraft_why *why);
+
+struct archive_health {
+    bool is_healthy;
+    dgraft_time_ns age_ns;             /* of the state that a restore would give; UINT64_MAX: it would give none */
+    char why[2 * ARCHIVER_TEXT_BYTES]; /* it is not healthy */
+};
+
+/* These two are for any thread. The second returns how old a healthy archive may be. */
+struct archive_health archive_health_of(struct archiver *archiver);
+dgraft_time_ns archive_age_max_ns(const struct archiver *archiver);
 
 static inline dgraft_time_ns archiver_clock_ns(const struct archiver *archiver)
 {

@@ -1,6 +1,7 @@
 /* Describes a point in a log's history (point_report.h). */
 #include "point_report.h"
 
+#include "tools/common/cli/cli_escape.h"
 #include "tools/common/cli/time/cli_rfc3339.h"
 #include "tools/common/cli/time/cli_when.h"
 #include "wire/posix/min_max.h"
@@ -134,6 +135,11 @@ void point_print(FILE *stream, struct dgraft_fs *fs, const struct dgraft_stored_
 {
     struct dgraft_history_view view;
     char text[TIMES_BYTES];
+    char name[4 * sizeof state->summary.identity.cluster_name];
+    if (state->summary.term == DGRAFT_ARCHIVE_TERM) {
+        (void)fprintf(stream, "  old cluster    %s\n",
+                      cli_escape_text(state->summary.identity.cluster_name, name, sizeof name));
+    }
     (void)fprintf(stream, "  last kept      entry %" PRIu64 ", %s\n", state->applied.index,
                   both_times(state->log_time_ns, text));
     if (state->dropped.position.index != 0) {

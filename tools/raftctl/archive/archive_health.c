@@ -2,43 +2,9 @@
 #include "archive_service.h"
 #include "tools/common/cli/cli_escape.h"
 #include "tools/common/http/http_process.h"
-#include "wire/posix/min_max.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
-
-#define AGE_MAX_NS (60 * NS_PER_S)
-
-dgraft_time_ns archive_age_max_ns(const struct archive_service *service)
-{
-    return dgraft_max(AGE_MAX_NS, 2 * service->archiver.options.every_ns);
-}
-
-static const char *find_cause(const struct archive_tip *tip)
-{
-    if (tip->problem[0] != '\0') {
-        return tip->problem;
-    }
-    if (tip->is_open && !tip->is_complete) {
-        return "its newest folder has no backup yet; if that lasts, the archiver's log says why";
-    }
-    return tip->reaches_leader ? "the archiver does not keep up; check its disk and its link"
-                               : "no leader has answered yet";
-}
-
-bool archive_is_healthy(struct archive_service *service, char why[2 * ARCHIVER_TEXT_BYTES])
-{
-    const struct archive_tip tip = archiver_tip(&service->archiver);
-    const dgraft_time_ns age_ns = archiver_clock_ns(&service->archiver) - tip.fresh_at_ns;
-    if (tip.fresh_at_ns == 0) {
-        (void)snprintf(why, 2 * ARCHIVER_TEXT_BYTES, "the archive has not caught up yet: %s", find_cause(&tip));
-        return false;
-    }
-
-    (void)snprintf(why, 2 * ARCHIVER_TEXT_BYTES, "the archive is %" PRIu64 " s old: %s", age_ns / NS_PER_S,
-                   find_cause(&tip));
-    return age_ns <= archive_age_max_ns(service) && !tip.cannot_write;
-}
 
 static void write_family(FILE *stream, const char *name, const char *type, const char *help)
 {
@@ -48,10 +14,13 @@ static void write_family(FILE *stream, const char *name, const char *type, const
 static void write_metrics(FILE *stream, struct archive_service *service)
 {
     const struct archive_tip tip = archiver_tip(&service->archiver);
-    const dgraft_time_ns age_ms = (archiver_clock_ns(&service->archiver) - tip.fresh_at_ns + NS_PER_MS - 1) / NS_PER_MS;
+    const struct archive_health health = archive_health_of(&service->archiver);
+    const dgraft_time_ns age_ms = health.age_ns / NS_PER_MS + 1;
+    write_family(stream, "archive_healthy", "gauge", "1 if /health says healthy, otherwise 0.");
+    (void)fprintf(stream, "%d\n", health.is_healthy);
     write_family(stream, "archive_age_seconds", "gauge",
-                 "Time since the archive last held every confirmed write, in a folder with a backup.");
-    if (tip.fresh_at_ns == 0) {
+                 "Time since the archive last held every confirmed write, or +Inf if a restore would fail.");
+    if (health.age_ns == UINT64_MAX) {
         (void)fputs("+Inf\n", stream);
     } else {
         (void)fprintf(stream, "%" PRIu64 ".%03" PRIu64 "\n", age_ms / 1000, age_ms % 1000);
@@ -76,17 +45,17 @@ struct http_answer archive_answer_http(void *service, enum http_resource resourc
         return answer;
     }
 
-    char why[2 * ARCHIVER_TEXT_BYTES];
+    const struct archive_health health = archive_health_of(&((struct archive_service *)service)->archiver);
     if (resource == HTTP_METRICS) {
         write_metrics(stream, service);
     } else if (resource == HTTP_LIVE) {
         (void)fputs("live\n", stream);
-    } else if (archive_is_healthy(service, why)) {
+    } else if (health.is_healthy) {
         (void)fputs("healthy\n", stream);
     } else {
         answer.ok = false;
         (void)fputs("not healthy: ", stream);
-        cli_escape_print(stream, why);
+        cli_escape_print(stream, health.why);
     }
 
     (void)fclose(stream);

@@ -1,4 +1,4 @@
-/* Runs an archiver (archiver.h) as a process. The follower and the upkeep each have a thread, because either may hang
+/* Runs an archiver (archiver.h) as a process. Its three parts each have a thread, because any may hang
  * with the disk. The main thread and the HTTP server only read the tip, so they notice that. */
 #ifndef RAFTCTL_ARCHIVE_SERVICE_H
 #define RAFTCTL_ARCHIVE_SERVICE_H
@@ -18,15 +18,12 @@ struct archive_service {
     atomic_bool has_failed; /* the follower has ended with an error */
 };
 
-/* archive_upkeep.c: the thread that fetches backups, and deletes old folders. It ends with the process. */
+/* archive_upkeep.c: the thread that fetches backups and deletes old folders, and the judge's. They end with the
+ * process. */
 void *archive_run_upkeep(void *service);
+void *archive_run_judge(void *service);
 
 /* archive_health.c */
-
-/* Returns whether the archive is current. Otherwise writes why not. */
-bool archive_is_healthy(struct archive_service *service, char why[2 * ARCHIVER_TEXT_BYTES]);
-/* Returns how old it may be. */
-dgraft_time_ns archive_age_max_ns(const struct archive_service *service);
 struct http_answer archive_answer_http(void *service, enum http_resource resource);
 
 #endif

@@ -13,38 +13,33 @@
 #define RETRY_FIRST_NS NS_PER_S
 #define RETRY_MAX_NS   (300 * NS_PER_S)
 
-/* Checking the newest folder takes one part in so many of the time, and pauses at least this long. */
-#define SCRUB_SHARE  200u
-#define SCRUB_MIN_NS (2 * NS_PER_S)
-
 struct upkeep {
     struct archive_service *service;
     struct archive_backup backup;
-    bool has_backup; /* it waits for the log */
+    bool has_backup;    /* it waits for the log */
+    uint64_t awaited_s; /* the time in the name of the folder for which it is fetched */
     dgraft_time_ns fetch_at_ns;
     dgraft_time_ns retry_ns;
-    dgraft_time_ns expire_at_ns;
-    dgraft_time_ns scrub_at_ns;
+    struct archive_expiry expiry;
     struct archive_tip expired; /* as it was at the last look for old folders */
 };
 
-/* The servers that were given may all have been replaced since, so the one that answers the follower is added. */
 static bool fetch_to_file(struct upkeep *upkeep, const struct archive_tip *tip, int file, struct dgraft_why *why)
 {
-    const struct archive_service *service = upkeep->service;
+    struct archive_service *service = upkeep->service;
     struct client_options options = *service->client;
+    char servers[ARCHIVER_SERVERS_BYTES];
     int exit_code = 0;
+    (void)pthread_mutex_lock(&service->archiver.lock);
+    options.servers = memcpy(servers, service->archiver.servers, sizeof servers);
+    (void)pthread_mutex_unlock(&service->archiver.lock);
     options.mode = CLIENT_BRIEF;
     struct backup backup = {.program = service->program,
                             .client = client_open(service->program, &options, &exit_code),
                             .timeout_ns = (dgraft_time_ns)(options.timeout_seconds * 1e9),
                             .path = upkeep->backup.path,
                             .file = file,
-                            .bytes_max = archive_room_bytes(dgraft_fs_posix(), file, tip->backup_bytes)};
-    if (backup.client != NULL && dgraft_client_scheme(backup.client)[0] == '\0') {
-        (void)dgraft_client_server_add(backup.client, tip->server);
-    }
-
+                            .bytes_max = archive_room_bytes(dgraft_fs_posix(), file, tip->backup_bytes, tip->reserve)};
     const bool is_fetched = backup.client != NULL && backup_fetch(&backup);
     dgraft_client_close(backup.client);
     if (!is_fetched) {
@@ -76,7 +71,12 @@ static bool fetch_backup(struct upkeep *upkeep, const struct archive_tip *tip, s
 static void tend_backup(struct upkeep *upkeep, const struct archive_tip *tip)
 {
     struct archiver *archiver = &upkeep->service->archiver;
-    const bool is_wanted = tip->is_open && !tip->is_complete && tip->reaches_leader;
+    if (tip->folder.time_s != upkeep->awaited_s) { /* the pause was for what kept another folder from its backup */
+        upkeep->awaited_s = tip->folder.time_s;
+        upkeep->fetch_at_ns = 0;
+    }
+
+    const bool is_wanted = tip->awaits_backup && !tip->is_complete && tip->reaches_leader;
     if (!upkeep->has_backup && (!is_wanted || archiver_clock_ns(archiver) < upkeep->fetch_at_ns)) {
         return;
     }
@@ -92,6 +92,7 @@ static void tend_backup(struct upkeep *upkeep, const struct archive_tip *tip)
         upkeep->retry_ns = RETRY_FIRST_NS;
     } else if (adoption == ARCHIVE_REFUSED) {
         archive_backup_clear(archiver, &upkeep->backup);
+        archive_backup_fail(archiver, &why);
         archiver_log(archiver, DGRAFT_LOG_WARNING, "has no backup for its newest folder, and tries again in %u s: %s",
                      (unsigned)(upkeep->retry_ns / NS_PER_S), why.text);
         upkeep->fetch_at_ns = archiver_clock_ns(archiver) + upkeep->retry_ns;
@@ -104,25 +105,25 @@ static void tend_old_folders(struct upkeep *upkeep, const struct archive_tip *ti
     struct archiver *archiver = &upkeep->service->archiver;
     const bool has_changed =
         tip->in_use_from_s != upkeep->expired.in_use_from_s || tip->is_complete != upkeep->expired.is_complete;
-    if (tip->run_offset_ns == 0 || (!has_changed && archiver_clock_ns(archiver) < upkeep->expire_at_ns)) {
+    if (tip->run_offset_ns == 0 || (!has_changed && archiver_clock_ns(archiver) < upkeep->expiry.next_at_ns)) {
         return;
     }
 
-    const struct archive_expiry expiry = archive_expire(archiver);
+    archive_expire(archiver, &upkeep->expiry);
     upkeep->expired = *tip;
-    upkeep->expire_at_ns = expiry.next_at_ns;
-    atomic_store(&upkeep->service->oldest_ns, expiry.oldest_ns);
+    atomic_store(&upkeep->service->oldest_ns, upkeep->expiry.oldest_ns);
 }
 
-static void tend_newest_folder(struct upkeep *upkeep, const struct archive_tip *tip)
+void *archive_run_judge(void *context)
 {
-    struct archiver *archiver = &upkeep->service->archiver;
-    const dgraft_time_ns began_ns = archiver_clock_ns(archiver);
-    if (tip->is_complete && began_ns >= upkeep->scrub_at_ns) {
-        archive_scrub(archiver);
-        upkeep->scrub_at_ns =
-            began_ns + dgraft_max(SCRUB_MIN_NS, SCRUB_SHARE * (archiver_clock_ns(archiver) - began_ns));
+    struct archive_service *service = context;
+    struct archive_checks checks = {.epoch = 0};
+    const struct timespec pause = {.tv_nsec = POLL_NS};
+    while (!atomic_load(&service->should_stop)) {
+        archive_judge(&service->archiver, &checks);
+        (void)nanosleep(&pause, NULL);
     }
+    return NULL;
 }
 
 void *archive_run_upkeep(void *service)
@@ -134,7 +135,6 @@ void *archive_run_upkeep(void *service)
         const struct archive_tip tip = archiver_tip(&upkeep.service->archiver);
         tend_old_folders(&upkeep, &tip);
         tend_backup(&upkeep, &tip);
-        tend_newest_folder(&upkeep, &tip);
         (void)nanosleep(&pause, NULL);
     }
     return NULL;

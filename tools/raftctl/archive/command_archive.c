@@ -28,7 +28,8 @@ static const struct argp_option options[] = {
     {"backup-every", OPTION_BACKUP_EVERY, "DURATION", 0,
      "Begin a folder with a new backup this often, and when a folder's log exceeds both 1 GiB and its backup (24h)", 0},
     {"keep", OPTION_KEEP, "DURATION", 0,
-     "Keep every point of this period, and delete older folders. Only the time in which the archiver runs counts (7d)",
+     "Keep every point of this period, or `forever`, and delete older folders. Only the time in which the archiver "
+     "runs counts (7d, but folders that are older at the start stay)",
      0},
     {"http", OPTION_HTTP, "[HOST:]PORT", 0, "Serve /metrics and /health at this address. HOST defaults to 127.0.0.1",
      0},
@@ -61,7 +62,9 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         arguments->archiver.backup_every_ns = parse_period(state, "--backup-every", argument);
         return 0;
     case OPTION_KEEP:
-        arguments->archiver.keep_ns = parse_period(state, "--keep", argument);
+        arguments->archiver.keep_ns =
+            strcmp(argument, "forever") == 0 ? ARCHIVER_KEEP_FOREVER : parse_period(state, "--keep", argument);
+        arguments->archiver.is_keep_assumed = false;
         return 0;
     case OPTION_HTTP:
         http_address_option(argument, &arguments->http, state);
@@ -76,6 +79,12 @@ static error_t parse(int key, char *argument, struct argp_state *state)
             argp_error(state, "the directory's name is empty");
         }
         arguments->archiver.root = argument;
+        return 0;
+    case ARGP_KEY_END:
+        if (!arguments->archiver.is_keep_assumed && arguments->archiver.keep_ns < arguments->archiver.backup_every_ns) {
+            cli_misuse(state, "--keep is shorter than --backup-every, which is 24h by default. `m` means minutes: for "
+                              "months, write days, such as 180d. To keep less, shorten --backup-every, too");
+        }
         return 0;
     case ARGP_KEY_NO_ARGS:
         argp_error(state, "to which directory?");
@@ -96,7 +105,8 @@ const struct argp command_archive_argp = {
         "so any tool can copy them to another site meanwhile. `raftctl restore --from DIR` gives the newest state, "
         "or an earlier one."
         "\vThe program must be able to save its state. No write waits for the archiver. If the cluster or DIR fails, "
-        "it says so, and keeps trying. /health answers 503 while DIR cannot be written, or is more than a minute "
+        "or a cluster answers that was not restored from one in DIR, it says so, and keeps trying. /health answers 503 "
+        "while a restore would fail, a backup is failing or overdue, or DIR cannot be written or is more than a minute "
         "old (twice --every, if that is longer). Durations look like 300ms, 1.5s, 2m, 1h or 7d.\n\n"
         "Exit code: 0 after SIGTERM or SIGINT; 1 another archiver writes to DIR; 2 misuse.\n\n"
         "Examples:\n"
@@ -152,18 +162,17 @@ static void *run_follower(void *context)
 static void watch_age(struct archive_service *service, const sigset_t *signals)
 {
     const struct timespec pause = {.tv_sec = 1};
-    dgraft_time_ns report_at_ns = service->started_at_ns + archive_age_max_ns(service);
+    dgraft_time_ns report_at_ns = service->started_at_ns + archive_age_max_ns(&service->archiver);
     bool is_stalled = false;
     while (!atomic_load(&service->has_failed) && sigtimedwait(signals, NULL, &pause) < 0) {
-        char why[2 * ARCHIVER_TEXT_BYTES];
         const dgraft_time_ns now_ns = archiver_clock_ns(&service->archiver);
-        const bool is_healthy = archive_is_healthy(service, why);
-        if (is_healthy && is_stalled) {
+        const struct archive_health health = archive_health_of(&service->archiver);
+        if (health.is_healthy && is_stalled) {
             log_line(service, DGRAFT_LOG_INFO, "the archive is current again");
             is_stalled = false;
             report_at_ns = now_ns;
-        } else if (!is_healthy && now_ns >= report_at_ns) {
-            log_line(service, DGRAFT_LOG_WARNING, why);
+        } else if (!health.is_healthy && now_ns >= report_at_ns) {
+            log_line(service, DGRAFT_LOG_WARNING, health.why);
             is_stalled = true;
             report_at_ns = now_ns + STALL_EVERY_NS;
         }
@@ -175,8 +184,10 @@ static int run_threads(struct archive_service *service, const sigset_t *signals)
 {
     pthread_t follower;
     pthread_t upkeep;
+    pthread_t judge;
     if (pthread_create(&follower, NULL, run_follower, service) != 0 ||
-        pthread_create(&upkeep, NULL, archive_run_upkeep, service) != 0) {
+        pthread_create(&upkeep, NULL, archive_run_upkeep, service) != 0 ||
+        pthread_create(&judge, NULL, archive_run_judge, service) != 0) {
         log_line(service, DGRAFT_LOG_INFO, "the system starts no more threads for this process");
         return EXIT_FAILURE;
     }
@@ -220,6 +231,7 @@ int command_archive(int argc, char **argv)
                                          .archiver = {.every_ns = NS_PER_S,
                                                       .backup_every_ns = NS_PER_DAY,
                                                       .keep_ns = 7 * NS_PER_DAY,
+                                                      .is_keep_assumed = true,
                                                       .idle_ns = ARCHIVER_IDLE_NS,
                                                       .piece_bytes = ARCHIVER_PIECE_BYTES,
                                                       .folder_bytes = ARCHIVER_FOLDER_BYTES,

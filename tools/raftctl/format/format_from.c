@@ -2,6 +2,7 @@
 #include "format_from.h"
 
 #include "format_damaged.h"
+#include "node/restore/lineage.h"
 #include "node/restore/restore_finish.h"
 #include "storage/names/file_names.h"
 #include "tools/common/cli/cli_escape.h"
@@ -125,7 +126,8 @@ static enum dgraft_status read_once(const struct format_from *what, struct kv **
         print_remedy(what, damaged && !what->accept_loss, summary.damages != 0, why);
     }
 
-    *origin = mix_missing(dgraft_restore_origin(&summary, &applied), &result->damaged);
+    *origin = dgraft_restore_origin(&summary, &applied);
+    *origin = lineage_keep(mix_missing(*origin, &result->damaged), *origin);
     result->state.applied = applied;
     if (status == DGRAFT_OK) {
         result->state.summary = summary;

@@ -27,7 +27,8 @@ struct listed {
 };
 
 static struct listed *all_listed;
-static struct rebuilt_headers rebuilt; /* all zero: not in use */
+static struct rebuilt_headers rebuilt;   /* all zero: not in use */
+static struct archive_view archive_view; /* the same; it is needed once a path is an archive, or a folder of one */
 
 const char *input_name(const char *path)
 {
@@ -36,7 +37,10 @@ const char *input_name(const char *path)
 
 struct dgraft_fs *input_fs(void)
 {
-    return rebuilt.below != NULL ? &rebuilt.fs : input_store_fs();
+    if (rebuilt.below != NULL) {
+        return &rebuilt.fs;
+    }
+    return archive_view.below != NULL ? &archive_view.fs : input_store_fs();
 }
 
 bool input_has_rebuilt_header(void)
@@ -59,6 +63,7 @@ void input_rebuild_headers(const char *directory)
 void input_close(void)
 {
     rebuilt = (struct rebuilt_headers){.below = NULL};
+    archive_view.below = NULL;
     input_store_keep(0);
     while (all_listed != NULL) {
         struct listed *next = all_listed->next;
@@ -328,8 +333,13 @@ bool input_open(const char *path, struct input *input)
         return list_path(input, replica, strlen(replica));
     }
 
+    const bool had_archive = archive_view.below != NULL;
+    archive_view.below = NULL; /* unpacking may replace the file system below it */
     const bool opened = open_path(path, input);
     for (unsigned i = 0; opened && i < input->count; i++) {
+        if (had_archive || dgraft_archive_kind(input_store_fs(), input->paths[i]) != ARCHIVE_NONE) {
+            (void)dgraft_archive_view(&archive_view, input_store_fs(), UINT64_MAX);
+        }
         note_program(input->paths[i]);
     }
     return opened;

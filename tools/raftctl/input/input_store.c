@@ -139,14 +139,14 @@ const char *input_store_below(const char *path, const char *directory)
     return strncmp(path, directory, length) == 0 && path[length] == '/' ? path + length + 1 : NULL;
 }
 
-/* Returns whether a path names something in a directory of the store. */
+/* Returns whether a path names something below a directory of the store. */
 static bool is_in_archive(const char *path)
 {
-    const char *slash = strrchr(path, '/');
-    for (size_t i = 0; i < store.count; i++) {
-        const char *other = store.files[i].path;
-        if (slash != NULL && strncmp(other, path, (size_t)(slash - path) + 1) == 0) {
-            return true;
+    for (size_t length = strlen(path); length-- > 0;) {
+        for (size_t i = 0; path[length] == '/' && i < store.count; i++) {
+            if (strncmp(store.files[i].path, path, length + 1) == 0) {
+                return true;
+            }
         }
     }
     return false;

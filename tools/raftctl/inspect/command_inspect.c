@@ -24,7 +24,8 @@ enum option_key {
     OPTION_TO,
     OPTION_PAYLOAD,
     OPTION_FOLLOW,
-    OPTION_SECONDS
+    OPTION_SECONDS,
+    OPTION_MAX_AGE
 };
 
 struct arguments {
@@ -46,6 +47,9 @@ static const struct argp_option options[] = {
     {"payload", OPTION_PAYLOAD, "FORM", 0, "Show whole payloads: hex, text, or json (decodes raftd's commands)", 0},
     {"follow", OPTION_FOLLOW, NULL, 0, "Show batches as they are written, until interrupted", 0},
     {"seconds", OPTION_SECONDS, "SECONDS", 0, "With --follow: stop after this long, such as 90 or 5m", 0},
+    {"max-age", OPTION_MAX_AGE, "DURATION", 0,
+     "Fail if an archive is older, such as 10m. Reads only its newest backup and files, and prints only the verdict",
+     0},
     {"quiet", OPTION_QUIET, NULL, 0, "Print only the verdict", 0},
     {0},
 };
@@ -82,7 +86,7 @@ static void check_follow(const struct arguments *arguments, const struct argp_st
         argp_error(state, "--follow wants one folder of an archive; `raftctl log --follow` follows all of it");
     }
     if (arguments->follow && (arguments->view.quiet || arguments->view.rows == INSPECT_ROWS_NONE)) {
-        argp_error(state, "--follow shows batches, which --quiet and --no-records leave out");
+        argp_error(state, "--follow shows batches, which --quiet, --max-age and --no-records leave out");
     }
 }
 
@@ -128,6 +132,11 @@ static error_t parse(int key, char *argument, struct argp_state *state)
     case OPTION_SECONDS:
         arguments->duration_ns =
             cli_value_amount(state, "--seconds", argument, CLI_NANOSECONDS_BARE_SECONDS, NS_PER_MS, CLI_YEAR_NS);
+        return 0;
+    case OPTION_MAX_AGE:
+        arguments->view.age_max_ns =
+            cli_value_amount(state, "--max-age", argument, CLI_NANOSECONDS_BARE_SECONDS, NS_PER_MS, 100 * CLI_YEAR_NS);
+        arguments->view.quiet = true;
         return 0;
     case OPTION_RECORDS:
         choose_rows(arguments, INSPECT_ROWS_ALL, state);
@@ -177,6 +186,13 @@ static bool show_one(const struct arguments *arguments, const char *path)
     if (dgraft_archive_kind(input_fs(), path) != ARCHIVE_NONE) {
         return inspect_show_archive(stdout, input_fs(), path, &arguments->view,
                                     arguments->json ? INSPECT_AS_JSON : INSPECT_AS_TEXT);
+    }
+    if (arguments->view.age_max_ns != 0) {
+        struct input refused = {.incomplete = false};
+        (void)dgraft_why_set(&refused.why, DGRAFT_STATUS_NOT_FOUND,
+                             "there is no archive, which --max-age needs; check the path, and the job that copies it");
+        print_unopened(arguments, path, &refused);
+        return false;
     }
     return (arguments->json ? inspect_show_json : inspect_show_text)(stdout, input_fs(), path, &arguments->view);
 }
@@ -228,8 +244,11 @@ int command_inspect(int argc, char **argv)
     arguments.view.shorten = arguments.view.rows == INSPECT_ROWS_SOME && isatty(STDOUT_FILENO) == 1;
     if (arguments.follow) {
         arguments.view.foreign = finding_note_owner(arguments.paths[0]);
+        struct archive_view view;
+        struct dgraft_fs *fs = dgraft_fs_posix();
+        const bool is_folder = dgraft_archive_kind(fs, arguments.paths[0]) == ARCHIVE_FOLDER;
         struct inspect_follow follow = {.stream = stdout,
-                                        .fs = dgraft_fs_posix(),
+                                        .fs = is_folder ? dgraft_archive_view(&view, fs, UINT64_MAX) : fs,
                                         .path = arguments.paths[0],
                                         .options = &arguments.view,
                                         .json = arguments.json};

@@ -3,8 +3,6 @@
 
 #include "storage/names/file_names.h"
 #include "tools/common/cli/cli_escape.h"
-#include "tools/common/cli/time/cli_rfc3339.h"
-#include "tools/common/cli/time/cli_when.h"
 #include "tools/raftctl/common/archive_folders.h"
 #include "tools/raftctl/common/finding_report.h"
 #include "tools/raftctl/common/json_output.h"
@@ -13,6 +11,7 @@
 #include "wire/posix/time_units.h"
 
 #include <inttypes.h>
+#include <stdarg.h>
 #include <string.h>
 
 /* Points that can be restored, without a gap. */
@@ -20,6 +19,7 @@ struct period {
     struct dgraft_log_point first; /* index 0: there is no such period */
     struct dgraft_log_point last;
     uint64_t fingerprint;
+    const char *cluster; /* its name */
     size_t history;
 };
 
@@ -100,6 +100,7 @@ static json_t *span_json(const struct report *report, const char *type, const st
 {
     json_t *object = output_object(type, report->path);
     json_object_set_new(object, "fingerprint", output_id(span->fingerprint));
+    json_object_set_new(object, "cluster", output_text(span->cluster));
     output_set_number(object, "first", span->first.position.index);
     output_set_number(object, "last", span->last.position.index);
     output_set_number(object, "first_time_ms", span->first.log_time_ns / NS_PER_MS);
@@ -110,10 +111,11 @@ static json_t *span_json(const struct report *report, const char *type, const st
 static void print_folder(const struct report *report, const struct stored_folder *folder, const struct checked *checked)
 {
     const struct archive_folder *files = &folder->files;
-    const uint64_t pieces = dgraft_sub_or_zero(files->newest + 1, ARCHIVE_FIRST_PIECE);
+    const uint64_t pieces = dgraft_sub_or_zero(files->runs.newest + 1, ARCHIVE_FIRST_PIECE);
     const char *slash = strrchr(folder->path, '/');
     if (report->form == INSPECT_AS_JSON) {
         json_t *object = output_object("folder", folder->path);
+        json_object_set_new(object, "cluster", output_text(files->last.identity.cluster_name));
         output_set_number(object, "backup", files->backup.index);
         output_set_number(object, "last", folder->last.position.index);
         output_set_number(object, "pieces", pieces);
@@ -132,8 +134,10 @@ static void print_folder(const struct report *report, const struct stored_folder
         (void)fprintf(report->stream, "no backup, so it cannot be restored\n");
     } else {
         (void)fprintf(report->stream,
-                      "backup of entry %" PRIu64 ", log up to entry %" PRIu64 " in %" PRIu64 " piece%s\n",
-                      files->backup.index, folder->last.position.index, pieces, pieces == 1 ? "" : "s");
+                      "cluster \"%s\", backup of entry %" PRIu64 ", log up to entry %" PRIu64 " in %" PRIu64
+                      " piece%s\n",
+                      cli_escape_text(files->last.identity.cluster_name, escaped, sizeof escaped), files->backup.index,
+                      folder->last.position.index, pieces, pieces == 1 ? "" : "s");
     }
 }
 
@@ -171,7 +175,7 @@ static void add_period(struct report *report, const struct period *next, uint64_
 
     end_period(report);
     if (has_period) {
-        const struct period gap = {period->last, next->first, next->fingerprint, next->history};
+        const struct period gap = {period->last, next->first, next->fingerprint, next->cluster, next->history};
         add_span(report, "gap", &gap, is_same ? "GAP between" : "another history begins between");
         report->gaps++;
     }
@@ -192,43 +196,54 @@ static void print_spans(const struct report *report)
     }
 }
 
-/* Writes the verdict, and returns its first word. */
-static const char *write_verdict(const struct report *report, char *text, size_t text_bytes)
+void inspect_archive_say(struct inspect_archive_verdict *verdict, const char *word, const char *format, ...)
 {
-    char point[POINT_TEXT_BYTES];
-    char time[CLI_RFC3339_BYTES];
-    (void)point_text(report->period.last.position.index, report->period.last.log_time_ns, point);
-    if (report->damaged > 0) {
-        (void)snprintf(text, text_bytes, "damaged: %u folder%s lost files or bytes; " ARCHIVE_DAMAGE_REMEDY,
-                       report->damaged, report->damaged == 1 ? " has" : "s have");
-        return "damaged";
-    }
-    if (report->periods == 0) {
-        (void)snprintf(text, text_bytes,
-                       "incomplete: no folder has a backup, so nothing can be restored; wait for the archiver's "
-                       "backup, or copy the archive again");
-        return "incomplete";
-    }
-
-    char chosen[ARCHIVE_PATH_BYTES];
-    struct dgraft_why why;
-    const enum dgraft_status end =
-        dgraft_stored_choose_folder(report->fs, &(struct dgraft_stored_source){.path = report->path}, chosen, &why);
-    if (end == DGRAFT_STATUS_NOT_FOUND || end == DGRAFT_STATUS_FOREIGN) {
-        const char *word = end == DGRAFT_STATUS_FOREIGN ? "ambiguous" : "incomplete";
-        (void)snprintf(text, text_bytes, "%s: %s", word, why.text);
-        return word;
-    }
-
-    (void)snprintf(text, text_bytes,
-                   "healthy: can be restored up to %s, with %u gap%s; it was current at %s, %" PRIu64 " s ago", point,
-                   report->gaps, report->gaps == 1 ? "" : "s", cli_rfc3339(report->through_ns, time),
-                   dgraft_sub_or_zero(cli_when_now_ns(), report->through_ns) / NS_PER_S);
-    return "healthy";
+    va_list arguments;
+    const size_t used = (size_t)snprintf(verdict->text, sizeof verdict->text, "%s: ", word);
+    va_start(arguments, format);
+    (void)vsnprintf(verdict->text + used, sizeof verdict->text - used, format, arguments);
+    va_end(arguments);
+    verdict->word = word;
 }
 
-static void print_verdict(const struct report *report, const char *word, const char *text)
+static void judge_all(const struct report *report, const struct stored_folders *folders,
+                      struct inspect_archive_verdict *verdict)
 {
+    if (report->damaged > 0) {
+        inspect_archive_say(verdict, "damaged", "%u folder%s lost files or bytes; " ARCHIVE_DAMAGE_REMEDY,
+                            report->damaged, report->damaged == 1 ? " has" : "s have");
+        return;
+    }
+    if (report->periods == 0) {
+        inspect_archive_say(verdict, "incomplete",
+                            "no folder has a backup, so nothing can be restored; wait for the archiver's backup, or "
+                            "copy the archive again");
+        return;
+    }
+
+    char gaps[32];
+    const struct stored_folder *end = inspect_archive_choose(folders, report->path, verdict);
+    (void)snprintf(gaps, sizeof gaps, ", with %u gap%s", report->gaps, report->gaps == 1 ? "" : "s");
+    if (end != NULL) {
+        inspect_archive_describe_end(verdict, "healthy", end, gaps);
+    }
+}
+
+static void judge_age(struct report *report, const struct stored_folders *folders,
+                      struct inspect_archive_verdict *verdict)
+{
+    const struct stored_folder *end = inspect_archive_choose(folders, report->path, verdict);
+    if (end != NULL) {
+        report->period.last = end->last;
+        report->through_ns = end->files.last.through_ns;
+        inspect_archive_judge_age(report->fs, end, report->options->age_max_ns, verdict);
+        report->damaged = strcmp(verdict->word, "damaged") == 0;
+    }
+}
+
+static void print_verdict(const struct report *report, const struct inspect_archive_verdict *verdict)
+{
+    const char *text = verdict->text;
     char escaped[1024];
     if (report->form == INSPECT_AS_TEXT) {
         (void)fprintf(report->stream, "%s%s: ", report->options->quiet ? "" : "\n",
@@ -238,12 +253,14 @@ static void print_verdict(const struct report *report, const char *word, const c
     }
 
     json_t *object = output_object("summary", report->path);
-    json_object_set_new(object, "verdict", json_string(word));
+    json_object_set_new(object, "verdict", json_string(verdict->word));
     json_object_set_new(object, "text", output_text(text));
     json_object_set_new(object, "archive", json_true());
     output_set_number(object, "last", report->period.last.position.index);
     output_set_number(object, "current_time_ms", report->through_ns / NS_PER_MS);
-    output_set_number(object, "gaps", report->gaps);
+    if (report->options->age_max_ns == 0) { /* otherwise they were not counted */
+        output_set_number(object, "gaps", report->gaps);
+    }
     output_set_number(object, "damages", report->damaged);
     output_print(report->stream, object, JSON_COMPACT);
 }
@@ -253,7 +270,9 @@ static void check_folders(struct report *report, const struct stored_folders *fo
     const struct inspect_options *options = report->options;
     for (size_t i = 0; i < folders->count; i++) {
         const struct stored_folder *folder = &folders->items[i];
-        struct checked checked = {.period = {.fingerprint = folders->names[i].fingerprint, .history = folder->history}};
+        struct checked checked = {.period = {.fingerprint = folders->names[i].fingerprint,
+                                             .cluster = folder->files.last.identity.cluster_name,
+                                             .history = folder->history}};
         check_folder(report, folder, &checked);
 
         /* The archiver may have deleted it meanwhile, and begins with the backup. */
@@ -273,7 +292,8 @@ static void check_folders(struct report *report, const struct stored_folders *fo
         if (options->rows == INSPECT_ROWS_ALL && !options->quiet) {
             struct archive_view view;
             (void)(report->form == INSPECT_AS_JSON ? inspect_show_json : inspect_show_text)(
-                report->stream, dgraft_archive_view(&view, report->fs, folder->files.newest), folder->path, options);
+                report->stream, dgraft_archive_view(&view, report->fs, folder->files.runs.newest), folder->path,
+                options);
         }
         if (!options->quiet) {
             print_folder(report, folder, &checked);
@@ -282,34 +302,41 @@ static void check_folders(struct report *report, const struct stored_folders *fo
     end_period(report);
 }
 
+static void show_folders(struct report *report, const struct stored_folders *folders)
+{
+    char escaped[2 * DGRAFT_WHY_BYTES];
+    if (report->form == INSPECT_AS_TEXT && !report->options->quiet) {
+        (void)fprintf(report->stream, "%s\n  an archive with %zu folder%s\n",
+                      cli_escape_text(report->path, escaped, sizeof escaped), folders->count,
+                      folders->count == 1 ? "" : "s");
+    }
+
+    report->spans = json_array();
+    check_folders(report, folders);
+    if (!report->options->quiet) {
+        print_spans(report);
+    }
+    json_decref(report->spans);
+}
+
 bool inspect_show_archive(FILE *stream, struct dgraft_fs *fs, const char *path, const struct inspect_options *options,
                           enum inspect_form form)
 {
     struct report report = {.stream = stream, .fs = fs, .path = path, .options = options, .form = form};
     struct stored_folders folders;
+    struct inspect_archive_verdict verdict;
     struct dgraft_why why;
-    char text[2 * DGRAFT_WHY_BYTES];
     finding_use_words(&cli_raftd_words);
     if (archive_folders_read(fs, path, &folders, &why) != DGRAFT_OK) {
-        (void)snprintf(text, sizeof text, "unreadable: %s", why.text);
-        print_verdict(&report, "unreadable", text);
-        dgraft_stored_free_folders(&folders);
-        return false;
+        inspect_archive_say(&verdict, "unreadable", "%s", why.text);
+    } else if (options->age_max_ns != 0) {
+        judge_age(&report, &folders, &verdict);
+    } else {
+        show_folders(&report, &folders);
+        judge_all(&report, &folders, &verdict);
     }
 
-    if (form == INSPECT_AS_TEXT && !options->quiet) {
-        (void)fprintf(stream, "%s\n  an archive with %zu folder%s\n", cli_escape_text(path, text, sizeof text),
-                      folders.count, folders.count == 1 ? "" : "s");
-    }
-    report.spans = json_array();
-    check_folders(&report, &folders);
-    if (!options->quiet) {
-        print_spans(&report);
-    }
-    const char *word = write_verdict(&report, text, sizeof text);
-    print_verdict(&report, word, text);
-
-    json_decref(report.spans);
+    print_verdict(&report, &verdict);
     dgraft_stored_free_folders(&folders);
-    return strcmp(word, "healthy") == 0;
+    return strcmp(verdict.word, "healthy") == 0 || strcmp(verdict.word, "current") == 0;
 }

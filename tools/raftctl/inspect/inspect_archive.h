@@ -3,12 +3,33 @@
 #define INSPECT_ARCHIVE_H
 
 #include "inspect_view.h"
+#include "node/restore/stored_archive.h"
 
 enum inspect_form { INSPECT_AS_TEXT, INSPECT_AS_JSON };
 
 /* Checks all files of an archive, or of one of its folders. Returns false if one is damaged or missing, or if nothing
- * can be restored. */
+ * can be restored. With a greatest age in the options, it checks that instead, and reads only the newest files. */
 bool inspect_show_archive(FILE *stream, struct dgraft_fs *fs, const char *path, const struct inspect_options *options,
                           enum inspect_form form);
+
+struct inspect_archive_verdict {
+    const char *word;
+    char text[2 * DGRAFT_WHY_BYTES]; /* it begins with that word, and is not escaped */
+};
+
+__attribute__((format(printf, 3, 4))) void inspect_archive_say(struct inspect_archive_verdict *verdict,
+                                                               const char *word, const char *format, ...);
+
+/* inspect_archive_end.c */
+
+/* Returns the folder that has the newest state, or NULL after it has written a verdict. */
+const struct stored_folder *inspect_archive_choose(const struct stored_folders *folders, const char *path,
+                                                   struct inspect_archive_verdict *verdict);
+/* Writes how far that folder goes. `gaps` follows its last entry. */
+void inspect_archive_describe_end(struct inspect_archive_verdict *verdict, const char *word,
+                                  const struct stored_folder *folder, const char *gaps);
+/* Judges that folder by its age, its backup and its newest pieces. */
+void inspect_archive_judge_age(struct dgraft_fs *fs, const struct stored_folder *folder, uint64_t age_max_ns,
+                               struct inspect_archive_verdict *verdict);
 
 #endif

@@ -21,10 +21,11 @@ struct inspect_options {
     dgraft_index from; /* show only records, and batches with records, from this index on */
     dgraft_index to;   /* and up to this one */
     enum inspect_payload payload;
-    bool quiet;       /* show only the verdict */
-    bool foreign;     /* the path holds another program's data: no command is shown as one of raftd */
-    bool shorten;     /* long descriptions of records are cut, for a terminal */
-    bool finds_owner; /* the files decide `foreign`, and whose remedies this process gives */
+    bool quiet;          /* show only the verdict */
+    uint64_t age_max_ns; /* of an archive; 0: any */
+    bool foreign;        /* the path holds another program's data: no command is shown as one of raftd */
+    bool shorten;        /* long descriptions of records are cut, for a terminal */
+    bool finds_owner;    /* the files decide `foreign`, and whose remedies this process gives */
 };
 
 static inline enum inspect_payload inspect_payload_form(const struct inspect_options *options)

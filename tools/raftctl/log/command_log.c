@@ -239,7 +239,8 @@ static error_t parse(int key, char *argument, struct argp_state *state)
 /* Shows a directory with its kept segments, except those that the user cannot mean. */
 static bool show_history(const struct log_options *show, const char *path)
 {
-    if (dgraft_archive_kind(input_fs(), path) == ARCHIVE_ROOT) {
+    const enum archive_kind kind = dgraft_archive_kind(input_fs(), path);
+    if (kind == ARCHIVE_ROOT || (kind == ARCHIVE_FOLDER && show->last != 0 && show->mode != LOG_MODE_FOLLOW)) {
         return log_show_archive(show, input_fs(), path);
     }
 

@@ -10,6 +10,10 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+/* --last reads so many of a folder's last pieces, and so many times more while those are not enough. */
+#define TAIL_PIECES 16u
+#define TAIL_GROWTH 8u
+
 struct archive_show {
     const struct log_options *options;
     struct dgraft_fs *fs;
@@ -31,7 +35,7 @@ static bool read_folders(struct archive_show *show)
 
     size_t kept = 0;
     for (size_t i = 0; i < folders->count; i++) {
-        if (folders->items[i].files.newest != 0) {
+        if (folders->items[i].files.runs.newest != 0) {
             folders->items[kept] = folders->items[i];
             folders->names[kept++] = folders->names[i];
         }
@@ -66,19 +70,19 @@ static bool may_match(const struct archive_show *show, size_t place)
 }
 
 /* Shows or counts the matches in a folder. Returns their number. */
-static uint64_t read_part(struct archive_show *show, size_t place, struct log_options options, struct log_part part)
+static uint64_t read_part(struct archive_show *show, size_t place, struct log_options options, struct log_part *part)
 {
     const struct stored_folder *folder = &show->folders.items[place];
     struct archive_view view;
-    options.part = &part;
+    options.part = part;
     options.filter.from = dgraft_max(options.filter.from, shown_before(show, place) + 1);
     if (options.filter.from > options.filter.to || !may_match(show, place)) {
         return 0;
     }
 
-    const bool good = log_show(&options, dgraft_archive_view(&view, show->fs, folder->files.newest), folder->path);
+    const bool good = log_show(&options, dgraft_archive_view(&view, show->fs, folder->files.runs.newest), folder->path);
     show->good = show->good && good;
-    return part.matches;
+    return part->matches;
 }
 
 static uint64_t count_part(struct archive_show *show, size_t place)
@@ -86,7 +90,30 @@ static uint64_t count_part(struct archive_show *show, size_t place)
     struct log_options options = *show->options;
     options.mode = LOG_MODE_ENTRIES;
     options.last = 0;
-    return read_part(show, place, options, (struct log_part){.only_counts = true});
+    return read_part(show, place, options, &(struct log_part){.only_counts = true});
+}
+
+/* Counts as count_part does, but stops at `wanted` if the folder's last pieces have that many, and show their status.
+ * Then *tail gets these pieces. A text to search for may be in a status, so every status must be known for it. */
+static uint64_t count_tail(struct archive_show *show, size_t place, uint64_t wanted, struct log_part *tail)
+{
+    const struct archive_folder *files = &show->folders.items[place].files;
+    struct log_options options = *show->options;
+    options.mode = LOG_MODE_ENTRIES;
+    options.last = (size_t)wanted;
+    const bool may_skip = !archive_folder_has_hole(files) && options.filter.text == NULL;
+
+    for (uint64_t pieces = TAIL_PIECES; may_skip && show->good && 2 * pieces < files->last.sequence;
+         pieces *= TAIL_GROWTH) {
+        struct log_part part = {
+            .only_counts = true, .first_piece = files->last.sequence + 1 - pieces, .last_piece = files->last.sequence};
+        if (read_part(show, place, options, &part) == wanted && !part.has_doubts && show->good) {
+            *tail =
+                (struct log_part){.is_continued = true, .first_piece = part.first_piece, .last_piece = part.last_piece};
+            return wanted;
+        }
+    }
+    return count_part(show, place);
 }
 
 static void report_gap(struct archive_show *show, size_t place, dgraft_index before)
@@ -107,9 +134,10 @@ static void show_folders(struct archive_show *show, size_t end, uint64_t last)
 {
     struct log_options options = *show->options;
     size_t first = last == UINT64_MAX ? 0 : end;
+    struct log_part tail = {.first_piece = 0};
     options.last = 0;
     while (first > 0 && options.last == 0) {
-        const uint64_t count = count_part(show, --first);
+        const uint64_t count = count_tail(show, --first, last, &tail);
         if (count >= last) {
             options.last = (size_t)last;
         }
@@ -123,8 +151,10 @@ static void show_folders(struct archive_show *show, size_t end, uint64_t last)
             (folder->first.log_time_ns == 0 || folder->first.log_time_ns >= options.filter.since_ns)) {
             report_gap(show, place, shown_before(show, place));
         }
-        const struct log_part part = {.is_continued = place > 0, .has_heading = show->matches > 0};
-        show->matches += read_part(show, place, options, part);
+        struct log_part part = place == first ? tail : (struct log_part){.first_piece = 0};
+        part.is_continued = part.is_continued || place > 0;
+        part.has_heading = show->matches > 0;
+        show->matches += read_part(show, place, options, &part);
         options.last = 0;
     }
 }
@@ -134,8 +164,10 @@ static void show_raw(struct archive_show *show)
 {
     size_t found = show->folders.count - 1;
     unsigned folders = 0;
-    for (size_t place = show->folders.count; place-- > 0 && (show->options->last != 1 || folders == 0);) {
-        if (count_part(show, place) > 0 && folders++ == 0) {
+    struct log_part part = {.is_continued = true};
+    const bool is_last = show->options->last == 1;
+    for (size_t place = show->folders.count; place-- > 0 && (!is_last || folders == 0);) {
+        if ((is_last ? count_tail(show, place, 1, &part) : count_part(show, place)) > 0 && folders++ == 0) {
             found = place;
         }
     }
@@ -144,8 +176,7 @@ static void show_raw(struct archive_show *show)
         log_print_message(show->options, show->root,
                           "--raw wants one entry, but several match; add --index or --last 1");
     }
-    show->matches =
-        folders == 1 ? read_part(show, found, *show->options, (struct log_part){.is_continued = true}) : folders;
+    show->matches = folders == 1 ? read_part(show, found, *show->options, &part) : folders;
     show->good = show->good && folders == 1;
 }
 
@@ -153,7 +184,7 @@ static bool has_newer_folder(void *context)
 {
     const struct archive_show *show = context;
     struct archive_list list;
-    struct archive_folder newest = {.newest = 0};
+    struct archive_folder newest = {.has_state = false};
     char path[ARCHIVE_PATH_BYTES];
     if (dgraft_archive_list(show->fs, show->root, &list, NULL) == DGRAFT_OK && list.count > 0 &&
         list.names[list.count - 1].time_s > show->folders.names[show->folders.count - 1].time_s) {

@@ -4,7 +4,7 @@
 
 #include "log_show.h"
 
-/* As log_show, for the directory of an archive. */
+/* As log_show, for the directory of an archive, or one of its folders. */
 bool log_show_archive(const struct log_options *options, struct dgraft_fs *fs, const char *root);
 
 #endif

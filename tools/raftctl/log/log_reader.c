@@ -222,7 +222,7 @@ static enum dgraft_status replay_log(struct log_reader *reader, struct dgraft_wh
     reader->judge = (struct inspect_judge){.history = &summary->history};
     reader->judged_to = (struct inspect_place){0, 0};
     log_conditions_rewind(summary->conditions);
-    return dgraft_inspect(summary->fs, summary->path, &visitor, &inspected, why);
+    return log_summary_visit(summary, &visitor, NULL, &inspected, why);
 }
 
 enum dgraft_status log_reader_read(struct log_reader *reader, struct dgraft_why *why)

@@ -188,8 +188,11 @@ static void follow_log(struct show *show)
 
 static void count_match(void *context, const struct log_line *line, struct inspect_place place)
 {
-    (void)line, (void)place;
-    ((struct show *)context)->shown++;
+    struct show *show = context;
+    (void)place;
+    show->shown++;
+    show->options->part->has_doubts |=
+        line->status == INSPECT_STATUS_UNVERIFIED || line->condition == LOG_CONDITION_UNKNOWN;
 }
 
 static void count_matches(struct show *show)

@@ -16,6 +16,10 @@ struct log_part {
     bool is_continued; /* it continues another one, so its beginning is no news */
     bool has_heading;  /* that was printed */
 
+    /* Only these pieces are read, without the backup; all zero: everything is. */
+    uint64_t first_piece;
+    uint64_t last_piece;
+
     /* FOLLOW ends at this result of inspect_follow_deadline, or when the function returns true. */
     uint64_t deadline;
     bool (*is_superseded)(void *context);
@@ -23,6 +27,7 @@ struct log_part {
 
     /* The results */
     uint64_t matches;
+    bool has_doubts; /* a match that was counted needs earlier entries for its status */
     dgraft_index last;
     bool was_superseded;
 };

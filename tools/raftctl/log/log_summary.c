@@ -2,7 +2,7 @@
 #include "log_summary.h"
 
 #include "log_print.h"
-#include "storage/inspection/inspect_bulk.h"
+#include "storage/archive/archive_files.h"
 #include "tools/raftctl/inspect/inspect_follow.h"
 #include "tools/raftctl/inspect/inspect_path.h"
 
@@ -229,13 +229,33 @@ static struct dgraft_inspect_visitor summary_visitor(struct log_summary *summary
                                            .trust_batches = true};
 }
 
+enum dgraft_status log_summary_visit(const struct log_summary *summary, const struct dgraft_inspect_visitor *visitor,
+                                     dgraft_inspect_records *records, struct dgraft_inspect_summary *inspected,
+                                     struct dgraft_why *why)
+{
+    const struct log_part *part = summary->options->part;
+    if (part == NULL || part->first_piece == 0) {
+        return dgraft_inspect_bulk(summary->fs, summary->path, visitor, records, inspected, why);
+    }
+
+    enum dgraft_status status = DGRAFT_OK;
+    *inspected = (struct dgraft_inspect_summary){.torn_bytes = 0};
+    for (uint64_t sequence = part->first_piece; status == DGRAFT_OK && sequence <= part->last_piece; sequence++) {
+        char name[DGRAFT_SEGMENT_NAME_BYTES];
+        char path[ARCHIVE_PATH_BYTES];
+        dgraft_segment_name(sequence, name);
+        status = dgraft_inspect_bulk(summary->fs, dgraft_archive_path(summary->path, name, path), visitor, records,
+                                     inspected, why);
+    }
+    return status;
+}
+
 enum dgraft_status log_summary_read(struct log_summary *summary, struct dgraft_why *why)
 {
     const struct dgraft_inspect_visitor visitor = summary_visitor(summary);
     struct dgraft_inspect_summary inspected;
     summary->repair_count = 0;
-    const enum dgraft_status status =
-        dgraft_inspect_bulk(summary->fs, summary->path, &visitor, summarize_records, &inspected, why);
+    const enum dgraft_status status = log_summary_visit(summary, &visitor, summarize_records, &inspected, why);
     if (status != DGRAFT_OK) {
         return status;
     }

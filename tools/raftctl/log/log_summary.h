@@ -6,6 +6,7 @@
 #include "log_conditions.h"
 #include "log_show.h"
 #include "log_stats.h"
+#include "storage/inspection/inspect_bulk.h"
 
 /* The entries of an intact repair batch. */
 struct log_repair {
@@ -53,6 +54,12 @@ struct log_summary {
 /* Read the whole log, or what was written since the last call. Both return as dgraft_inspect does. */
 enum dgraft_status log_summary_read(struct log_summary *summary, struct dgraft_why *why);
 enum dgraft_status log_summary_poll(struct log_summary *summary, struct dgraft_why *why);
+
+/* Visits what the summary covers: the whole log, or some pieces of an archive. `records` may be NULL. Returns as
+ * dgraft_inspect_bulk does. */
+enum dgraft_status log_summary_visit(const struct log_summary *summary, const struct dgraft_inspect_visitor *visitor,
+                                     dgraft_inspect_records *records, struct dgraft_inspect_summary *inspected,
+                                     struct dgraft_why *why);
 
 /* A damaged batch may show records from an earlier use of its file. */
 static inline bool log_batch_has(const struct dgraft_batch *batch, const struct dgraft_record *record)

@@ -13,6 +13,9 @@
 
 enum option_key { OPTION_JSON = 'j', OPTION_QUIET = 'q' };
 
+/* With a short --keep, another folder may expire during the next try. */
+#define TRIES_MAX 20u
+
 struct arguments {
     struct verify_options view;
     bool json;
@@ -143,16 +146,54 @@ const struct argp command_verify_argp = {
     NULL,
     NULL};
 
+/* Returns whether a folder of an archive has lost its backup, which is how the archiver begins to delete it. */
+static bool has_expired_folder(const struct arguments *arguments)
+{
+    struct archive_folder folder;
+    for (unsigned i = 0; i < arguments->found_count; i++) {
+        if (arguments->found[i] == arguments->folders[i] &&
+            dgraft_archive_read_folder(input_fs(), arguments->found[i], &folder, NULL) == DGRAFT_OK &&
+            !folder.has_snapshot_file) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int verify_paths(FILE *stream, const char *program, struct arguments *arguments)
+{
+    arguments->found_count = 0;
+    memset(arguments->lost_ends, 0, sizeof arguments->lost_ends);
+    if (!open_paths(program, arguments)) {
+        return argp_err_exit_status;
+    }
+    for (unsigned i = 0; i < arguments->found_count && !finding_note_owner(arguments->found[i]); i++) {
+    }
+    return (int)(arguments->json ? verify_show_json : verify_show_text)(stream, input_fs(), arguments->found,
+                                                                        arguments->found_count, &arguments->view);
+}
+
 int command_verify(int argc, char **argv)
 {
     struct arguments arguments = {.json = false};
     arguments.view.lost_ends = arguments.lost_ends;
     cli_parse(&command_verify_argp, argc, argv, &arguments);
-    if (!open_paths(argv[0], &arguments)) {
-        return argp_err_exit_status;
+
+    /* The report is held back, because a folder that expires meanwhile looks damaged. */
+    for (unsigned tries = 1;; tries++) {
+        char *text = NULL;
+        size_t size = 0;
+        FILE *stream = open_memstream(&text, &size);
+        const int exit_code = verify_paths(stream != NULL ? stream : stdout, argv[0], &arguments);
+        if (stream == NULL || fclose(stream) != 0) {
+            return stream == NULL ? exit_code : argp_err_exit_status;
+        }
+
+        const bool is_final = exit_code == EXIT_SUCCESS || tries == TRIES_MAX || !has_expired_folder(&arguments);
+        (void)fwrite(text, 1, is_final ? size : 0, stdout);
+        free(text);
+        if (is_final) {
+            return exit_code;
+        }
     }
-    for (unsigned i = 0; i < arguments.found_count && !finding_note_owner(arguments.found[i]); i++) {
-    }
-    return (int)(arguments.json ? verify_show_json : verify_show_text)(stdout, input_fs(), arguments.found,
-                                                                       arguments.found_count, &arguments.view);
 }

@@ -3,6 +3,7 @@
 #include "sql_block.h"
 #include "sql_directory.h"
 #include "wire/posix/min_max.h"
+#include "wire/posix/volume_size.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -116,7 +117,9 @@ int sql_reserve_refill(struct sql_reserve *reserve, uint64_t database_bytes)
 int sql_reserve_check(struct sql_reserve *reserve, uint64_t database_bytes, uint64_t bytes)
 {
     const int error = sql_reserve_refill(reserve, database_bytes);
-    return error == 0 && sql_reserve_free_bytes(reserve) < bytes + SQL_MARGIN_BYTES ? ENOSPC : error;
+    const bool leaves_margin = sql_reserve_free_bytes(reserve) >= bytes + SQL_MARGIN_BYTES &&
+                               dgraft_volume_inodes(reserve->file).free >= SQL_MARGIN_INODES;
+    return error == 0 && !leaves_margin ? ENOSPC : error;
 }
 
 void sql_reserve_open(struct sql_reserve *reserve, const char *directory, uint64_t database_bytes)

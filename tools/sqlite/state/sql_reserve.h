@@ -9,7 +9,8 @@
 
 /* A commit must leave this much free. So the log can always allocate its next segment, which is then the reserve for
  * FENCEs and elections. */
-#define SQL_MARGIN_BYTES (UINT64_C(8) << 20)
+#define SQL_MARGIN_BYTES  (UINT64_C(8) << 20)
+#define SQL_MARGIN_INODES 4u
 
 struct sql_reserve {
     pthread_mutex_t lock;

@@ -105,7 +105,42 @@ static void start_process(struct sim_archive *archive)
     sim_trace_line(&world->run->trace, 0, "archiver: starts");
     archiver_open(&archive->archiver, &archive->options);
     archive->has_draft = false;
+    archive->checks = (struct archive_checks){.epoch = 0};
+    archive->expiry = (struct archive_expiry){.spared_s = 0};
     wake(archive, world->now_ns);
+}
+
+static bool mount_disk(struct sim_archive *archive, struct sim_disk *disk)
+{
+    struct sim_life_member *machine = &archive->machine;
+    if (!sim_life_mount(machine, disk)) {
+        return false;
+    }
+
+    machine->host.system.wall_ns = read_wall_clock;
+    machine->disk->changed = note_change;
+    archive->remove_file = machine->disk_ops.unlink;
+    machine->disk_ops.unlink = remove_file;
+    return true;
+}
+
+/* Takes an image of the disk, or puts the last one back. */
+static void use_image(struct sim_archive *archive)
+{
+    struct sim_disk *copy = dgraft_sim_disk_copy(archive->machine.disk);
+    if (archive->image == NULL) {
+        archive->image = copy;
+        return;
+    }
+
+    sim_trace_line(&archive->world->run->trace, 0, "archiver: its disk is rolled back");
+    sim_archive_count(archive, SIM_COUNT_ARCHIVE_ROLLED_BACK);
+    dgraft_sim_disk_close(archive->abandoned);
+    archive->abandoned = copy;
+    archive->folder = archive->promised = (struct archive_name){.time_s = 0};
+    archive->machine.disk_ops.unlink = archive->remove_file; /* the image has these functions, too */
+    (void)mount_disk(archive, archive->image);
+    archive->image = NULL;
 }
 
 static void end_process(struct sim_archive *archive)
@@ -135,6 +170,9 @@ static void end_process(struct sim_archive *archive)
     archive->start_ns =
         world->now_ns + sim_life_draw_ms(world, 1, sim_random_chance(world->random, SIM_PERCENT(20)) ? 6000 : 300);
     sim_archive_check_promise(archive);
+    if (sim_random_chance(world->random, SIM_PERCENT(25))) {
+        use_image(archive);
+    }
 }
 
 static void finish_turn(struct sim_archive *archive)
@@ -191,15 +229,17 @@ static void keep_up(struct sim_archive *archive)
 {
     const struct archive_tip tip = archiver_tip(&archive->archiver);
     struct dgraft_why why;
-    if (archive->has_draft || (tip.is_open && !tip.is_complete && fetch_backup(archive))) {
+    if (archive->has_draft || (tip.awaits_backup && !tip.is_complete && fetch_backup(archive))) {
         const enum archive_adoption adoption = archive_backup_adopt(&archive->archiver, &archive->draft, &why);
         archive->has_draft = adoption == ARCHIVE_NOT_YET;
         if (adoption == ARCHIVE_REFUSED) {
             sim_archive_count(archive, SIM_COUNT_ARCHIVE_BACKUP_REFUSED);
         }
     } else if (tip.run_offset_ns != 0) {
-        (void)archive_expire(&archive->archiver);
-        archive_scrub(&archive->archiver);
+        archive_expire(&archive->archiver, &archive->expiry);
+    }
+    if (!sim_life_is_dead(&archive->machine)) {
+        archive_judge(&archive->archiver, &archive->checks);
     }
 }
 
@@ -216,7 +256,8 @@ static void cause_fault(struct sim_archive *archive)
         machine->disk_bytes = dgraft_sim_disk_used_bytes(machine->disk) + sim_random_below(random, 30000);
     } else if (kind < 8) {
         machine->disk_bytes = UINT64_MAX;
-    } else {
+    } else if (archive->has_unsteady_clock) {
+        archive->has_clock_jumped = true;
         archive->clock_offset_ns = sim_random_below(random, 60) * YEAR_NS;
     }
 }
@@ -268,6 +309,8 @@ void sim_archive_operate(struct sim_archive *archive)
     }
     if (sim_random_chance(world->random, 3000)) {
         sim_archive_check_copies(archive);
+    } else if (archive->options.client != NULL && sim_random_chance(world->random, SIM_PERCENT(2))) {
+        sim_archive_check_health(archive);
     }
 }
 
@@ -292,9 +335,11 @@ static bool catches_up(struct sim_archive *archive)
     struct sim_life_world *world = archive->world;
     const uint64_t healed_ns = world->now_ns;
     sim_life_end_faults(world);
-    while (!is_current(archive, healed_ns + CALM_NS)) {
+    while (!is_current(archive, healed_ns + CALM_NS) || !archive_health_of(&archive->archiver).is_healthy) {
         if (world->now_ns > healed_ns + SETTLE_NS) {
-            return sim_life_fail(&archive->machine, "L-ARCHIVE", "has no current archive, long after the faults");
+            return sim_life_fail(&archive->machine, "L-ARCHIVE",
+                                 "has no healthy archive, long after the faults: %.300s",
+                                 archive->options.client != NULL ? archive_health_of(&archive->archiver).why : "");
         }
         if (!sim_life_operate(world, POLL_NS)) {
             return false;
@@ -317,12 +362,11 @@ static bool catches_up(struct sim_archive *archive)
     return !sim_check_broken(&world->run->check);
 }
 
-static bool prepare_machine(struct sim_life_member *machine, struct sim_life_world *world)
+static void prepare_machine(struct sim_life_member *machine, struct sim_life_world *world)
 {
     *machine = (struct sim_life_member){.world = world, .id = 1, .listed = 1};
     machine->host.id = SIM_LIFE_OPERATOR;
     machine->host.world = world->members[1].host.world;
-    return sim_life_mount(machine, dgraft_sim_disk_open(sim_random_next(world->random), world->counts.of));
 }
 
 static bool prepare_archive(struct sim_archive *archive, struct sim_life_world *world)
@@ -331,15 +375,15 @@ static bool prepare_archive(struct sim_archive *archive, struct sim_life_world *
     archive->world = world;
     archive->due_ns = UINT64_MAX;
     archive->version = 1;
-    if (!prepare_machine(machine, world) || !prepare_machine(&archive->reader, world)) {
+    archive->has_unsteady_clock = sim_random_chance(world->random, SIM_PERCENT(60));
+    prepare_machine(machine, world);
+    prepare_machine(&archive->reader, world);
+    if (!mount_disk(archive, dgraft_sim_disk_open(sim_random_next(world->random), world->counts.of)) ||
+        !sim_life_mount(&archive->reader, dgraft_sim_disk_open(sim_random_next(world->random), world->counts.of))) {
         return false;
     }
 
     machine->id = SIM_LIFE_OPERATOR;
-    machine->host.system.wall_ns = read_wall_clock;
-    machine->disk->changed = note_change;
-    archive->remove_file = machine->disk_ops.unlink;
-    machine->disk_ops.unlink = remove_file;
     archive->client_host = (struct client_host){.context = archive,
                                                 .clock = read_clock,
                                                 .session_clock = read_clock,
@@ -360,17 +404,32 @@ static bool prepare_archive(struct sim_archive *archive, struct sim_life_world *
     return true;
 }
 
+/* Nothing shows where a program's state has come from, so the archiver refuses its cluster until it gets another
+ * directory. */
+static bool begin_other_archive(struct sim_archive *archive)
+{
+    struct sim_life_world *world = archive->world;
+    end_process(archive);
+    dgraft_sim_disk_close(archive->image);
+    dgraft_sim_disk_close(archive->abandoned);
+    archive->image = archive->abandoned = NULL;
+    archive->folder = archive->promised = (struct archive_name){.time_s = 0};
+    return mount_disk(archive, dgraft_sim_disk_open(sim_random_next(world->random), world->counts.of));
+}
+
 static bool survives_restore(struct sim_archive *archive)
 {
     struct sim_life_world *world = archive->world;
     const uint32_t size = world->size;
+    const uint64_t *counts = world->run->counts.of;
+    const uint64_t from_states = counts[SIM_COUNT_LIFE_FROM_STATE];
     if (!sim_life_survives_its_loss(world)) {
         return false;
     }
     if (world->size != size) {
         end_process(archive); /* the operator gives it the new addresses */
     }
-    return catches_up(archive);
+    return (counts[SIM_COUNT_LIFE_FROM_STATE] == from_states || begin_other_archive(archive)) && catches_up(archive);
 }
 
 static bool is_archived(struct sim_life_world *world)
@@ -391,6 +450,8 @@ static bool is_archived(struct sim_life_world *world)
     world->archive = NULL;
     dgraft_sim_disk_close(archive->machine.disk);
     dgraft_sim_disk_close(archive->reader.disk);
+    dgraft_sim_disk_close(archive->image);
+    dgraft_sim_disk_close(archive->abandoned);
     free(archive);
     return holds && !sim_check_broken(&world->run->check);
 }

@@ -1,18 +1,20 @@
 /* The act "archive": the archiver follows a cluster of the act "life" (sim_life.h), through its faults, upgrades and
- * a restore. Its own power fails, its disk fills up, and its time of day jumps by years. It is offered old backups, and
- * those of the cluster before the restore. The act makes the turns of its two threads, and HTTP is left out.
+ * a restore. Its own power fails, its disk fills up or is rolled back, and its time of day jumps by years. It is
+ * offered old backups, and those of the cluster before the restore. The act makes the turns of its threads, and HTTP is left out.
  *
  *   sim_archive.c        the archiver's process, its faults, and the story
  *   sim_archive_check.c  the rules
  *
- *   I-FIXED    A name in the archive never gets other bytes, even after a power failure.
+ *   I-FIXED    A name in the archive never gets other bytes, even after a power failure or a rollback.
  *   I-POINT    Each point of a complete folder can be restored, and gives the commands that were committed up to it.
  *   I-REPLAY   In a restore, `apply` sees the time and the command version that the members saw.
  *   I-SUBSET   A copy that lacks any files, or their ends, gives the same or is refused.
  *   I-GAP      A folder continues the one before it, unless a gap was logged. None is blamed on lost files or entries.
  *   I-AGE      The archive has every command that was DONE at the time which its age claims, even after a power failure.
+ *   I-HEALTH   An archive that is called healthy can be restored up to its newest entry. So can a copy that also has
+ *              the files that a rollback has lost.
  *   I-KEEP     A backup is deleted only if its folder has had no piece for the keeping time, and a newer one is complete.
- *   L-ARCHIVE  Soon after the faults, the archive is current, and stays so without a gap. */
+ *   L-ARCHIVE  Soon after the faults, the archive is healthy, and stays current without a gap. */
 #ifndef SIM_ARCHIVE_H
 #define SIM_ARCHIVE_H
 
@@ -38,9 +40,15 @@ struct sim_archive {
     struct archiver archiver;
     struct archive_backup draft;
     bool has_draft;
+    struct archive_checks checks;
+    struct archive_expiry expiry;
+    struct sim_disk *image;     /* to which its disk may be rolled back; NULL: none */
+    struct sim_disk *abandoned; /* its disk before the last rollback; NULL: none */
     uint64_t due_ns;
     uint64_t start_ns;
     uint64_t clock_offset_ns;
+    bool has_unsteady_clock;
+    bool has_clock_jumped;
     uint32_t ports;
     unsigned version; /* that the operator has last asked for */
     int (*remove_file)(struct dgraft_fs *fs, const char *path);
@@ -77,6 +85,8 @@ void sim_archive_check_promise(struct sim_archive *archive);
 void sim_archive_check_removal(struct sim_archive *archive, const char *path);
 /* Is called by the reader's `apply`. */
 void sim_archive_check_replay(struct sim_archive *archive, uint16_t number);
+/* Restores the newest state, if the archive is called healthy. */
+void sim_archive_check_health(struct sim_archive *archive);
 /* Restores some points from a whole copy, and from one that lacks files. */
 void sim_archive_check_copies(struct sim_archive *archive);
 

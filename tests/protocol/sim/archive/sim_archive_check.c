@@ -161,28 +161,38 @@ static bool put_file(struct dgraft_fs *fs, const char *path, const uint8_t *byte
            fs->ops->close(fs, file) == 0;
 }
 
-/* Copies the published files. So many of a million are left out, or cut short. Returns NULL after a finding. */
-static struct sim_disk *copy_archive(struct sim_archive *archive, uint32_t lost)
+/* Adds the published files that a copy lacks. So many of a million are left out, or cut short. */
+static bool add_files(struct sim_archive *archive, struct sim_disk *copy, const struct sim_disk *disk, uint32_t lost)
 {
-    struct sim_life_world *world = archive->world;
-    const struct sim_disk *disk = archive->machine.disk;
-    struct sim_disk *copy = dgraft_sim_disk_open(1, world->counts.of);
-    bool is_copied = copy != NULL && copy->fs.ops->make_directory(&copy->fs, SIM_ARCHIVE_ROOT) == 0;
+    struct sim_random *random = archive->world->random;
+    bool is_copied = true;
     for (int i = 0; is_copied && i < disk->slots; i++) {
-        if (is_published(disk, &disk->names[i]) && !sim_random_chance(world->random, lost)) {
+        const char *path = disk->names[i].path;
+        if (is_published(disk, &disk->names[i]) && !sim_random_chance(random, lost) &&
+            dgraft_sim_disk_describe(&copy->fs, path, &(struct dgraft_fs_stat){0}) < 0) {
             const struct sim_inode *inode = &disk->inodes[disk->names[i].now];
-            const bool is_cut = sim_random_chance(world->random, lost / 2);
-            is_copied = put_file(&copy->fs, disk->names[i].path, inode->now,
-                                 is_cut ? sim_random_below(world->random, inode->now_size) : inode->now_size);
+            const bool is_cut = sim_random_chance(random, lost / 2);
+            is_copied = put_file(&copy->fs, path, inode->now,
+                                 is_cut ? sim_random_below(random, inode->now_size) : inode->now_size);
             dgraft_sim_disk_settle(copy);
         }
     }
+    return is_copied;
+}
 
-    if (!is_copied) {
-        dgraft_sim_disk_close(copy);
-        FAIL(archive, "archive: the files cannot be copied");
+/* Copies the archive, and the files of `other` unless that is NULL. Returns NULL after a finding. */
+static struct sim_disk *copy_archive(struct sim_archive *archive, const struct sim_disk *other, uint32_t lost)
+{
+    struct sim_disk *copy = dgraft_sim_disk_open(1, archive->world->counts.of);
+    if (copy != NULL && copy->fs.ops->make_directory(&copy->fs, SIM_ARCHIVE_ROOT) == 0 &&
+        add_files(archive, copy, archive->machine.disk, lost) &&
+        (other == NULL || add_files(archive, copy, other, lost))) {
+        return copy;
     }
-    return is_copied ? copy : NULL;
+
+    dgraft_sim_disk_close(copy);
+    FAIL(archive, "archive: the files cannot be copied");
+    return NULL;
 }
 
 /* Returns whether the reader has the commands up to an entry; 0: up to any. */
@@ -279,7 +289,7 @@ static void check_point(struct sim_archive *archive, const struct sim_disk *copy
 
 static void check_copy(struct sim_archive *archive, const struct archive_list *list, uint32_t lost)
 {
-    struct sim_disk *copy = copy_archive(archive, lost);
+    struct sim_disk *copy = copy_archive(archive, lost != 0 ? archive->abandoned : NULL, lost);
     for (uint32_t i = 0; copy != NULL && i < POINTS; i++) {
         check_point(archive, copy, &list->names[sim_random_below(archive->world->random, list->count)], lost == 0);
     }
@@ -295,4 +305,40 @@ void sim_archive_check_copies(struct sim_archive *archive)
         check_copy(archive, &list, (uint32_t)sim_random_between(archive->world->random, 10000, 200000));
     }
     free(list.names);
+}
+
+static void check_end(struct sim_archive *archive, const struct sim_disk *other, const struct archive_tip *tip)
+{
+    const struct sim_life_history *history =
+        tip->folder.fingerprint == archive->lost_fingerprint ? &archive->lost : &archive->world->history;
+    uint32_t count = 0;
+    while (count < history->count && history->entries[count].index <= tip->fresh_index) {
+        count++;
+    }
+
+    struct sim_disk *copy = copy_archive(archive, other, 0);
+    if (copy != NULL && !restore_copy(archive, copy, &(struct dgraft_replica_source){.path = SIM_ARCHIVE_ROOT})) {
+        /* Across a rollback, only the archiver's clock orders the folders. */
+        if (other == NULL || !archive->has_clock_jumped) {
+            FAIL(archive, "I-HEALTH: the archive is called healthy, but: %s", archive->reader.why.text);
+        }
+    } else if (copy != NULL && (archive->reader.state.data.count < count || !has_state_at(archive, history, 0))) {
+        FAIL(archive, "I-HEALTH: the archive is called healthy, but gives %u commands for %u",
+             archive->reader.state.data.count, count);
+    }
+    dgraft_sim_disk_close(copy);
+}
+
+void sim_archive_check_health(struct sim_archive *archive)
+{
+    const struct archive_tip tip = archiver_tip(&archive->archiver);
+    if (!archive_health_of(&archive->archiver).is_healthy) {
+        return;
+    }
+
+    check_end(archive, NULL, &tip);
+    if (archive->abandoned != NULL) {
+        check_end(archive, archive->abandoned, &tip);
+    }
+    sim_archive_count(archive, SIM_COUNT_ARCHIVE_HEALTHY);
 }

@@ -271,6 +271,8 @@
     X(ARCHIVE_POWER, "power failures of an archiver")                                                                  \
     X(ARCHIVE_GAP, "gaps that an archiver reported")                                                                   \
     X(ARCHIVE_BACKUP_REFUSED, "backups that an archiver refused")                                                      \
+    X(ARCHIVE_ROLLED_BACK, "rollbacks of an archiver's disk")                                                          \
+    X(ARCHIVE_HEALTHY, "restores of an archive that was called healthy")                                               \
     X(ARCHIVE_EXPIRED, "folders of an archive that expired")                                                           \
     X(ARCHIVE_RESTORED, "points that were restored from an archive")                                                   \
     X(ARCHIVE_UPGRADED, "commands after an upgrade that were restored from an archive")                                \

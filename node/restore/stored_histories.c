@@ -1,0 +1,142 @@
+/* Decides whether the clusters in an archive have followed each other (stored_archive.h). */
+#include "lineage.h"
+#include "stored_archive.h"
+#include "wire/posix/min_max.h"
+#include "wire/posix/time_units.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+/* Only a piece shows a folder's cluster, and its period. */
+static bool has_piece(const struct stored_folders *folders, size_t place)
+{
+    return folders->items[place].files.last.sequence != 0;
+}
+
+static const struct dgraft_identity *identity_of(const struct stored_folders *folders, size_t place)
+{
+    return &folders->items[place].files.last.identity;
+}
+
+static bool is_same_cluster(const struct stored_folders *folders, size_t one, size_t other)
+{
+    return folders->names[one].fingerprint == folders->names[other].fingerprint;
+}
+
+const struct stored_folder *dgraft_stored_find_stranger(const struct stored_folders *folders, uint64_t fingerprint,
+                                                        uint64_t cluster)
+{
+    const struct stored_folder *newest = NULL;
+    for (size_t i = 0; i < folders->count; i++) {
+        if (!has_piece(folders, i)) {
+            continue;
+        }
+        if (folders->names[i].fingerprint == fingerprint || lineage_shows(cluster, identity_of(folders, i)->cluster)) {
+            return NULL;
+        }
+        newest = &folders->items[i];
+    }
+    return newest;
+}
+
+/* A restore may have gone either way: an operator can return to the old cluster, whose early folders then expire. */
+static bool are_related(const struct stored_folders *folders, size_t one, size_t other)
+{
+    const uint64_t cluster = identity_of(folders, one)->cluster;
+    const uint64_t other_cluster = identity_of(folders, other)->cluster;
+    return is_same_cluster(folders, one, other) || lineage_shows(cluster, other_cluster) ||
+           lineage_shows(other_cluster, cluster) ||
+           archive_name_needs_no_proof(&folders->names[dgraft_max(one, other)]);
+}
+
+/* Returns whether a folder does not end before a later one of another cluster begins. A restored cluster's clock may be
+ * behind, so the archiver's counts, too, unless the log's time puts the two in the other order. */
+static bool overlap(const struct stored_folders *folders, size_t older, size_t newer)
+{
+    const struct stored_folder *one = &folders->items[older];
+    const struct stored_folder *other = &folders->items[newer];
+    const uint64_t begins_ns = dgraft_max(other->begin.log_time_ns, folders->names[newer].time_s * NS_PER_S);
+    const bool is_reversed = one->begin.log_time_ns > other->files.last.through_ns &&
+                             !lineage_shows(identity_of(folders, newer)->cluster, identity_of(folders, older)->cluster);
+    return !is_same_cluster(folders, older, newer) && (one->files.last.through_ns > begins_ns || is_reversed);
+}
+
+static enum dgraft_status refuse_pair(const char *root, const struct stored_folders *folders, size_t one, size_t other,
+                                      const char *relation, struct dgraft_why *why)
+{
+    return dgraft_why_set(why, DGRAFT_STATUS_FOREIGN,
+                          "%.100s has clusters that %s: \"%.40s\" up to folder %s, and \"%.40s\" up to folder %s; name "
+                          "the folder that you mean, or move the other cluster's folders away",
+                          root, relation, identity_of(folders, one)->cluster_name, folders->names[one].text,
+                          identity_of(folders, other)->cluster_name, folders->names[other].text);
+}
+
+/* Returns the newest folder of the same cluster that can be restored, or else this one. */
+static size_t find_newest(const struct stored_folders *folders, size_t place)
+{
+    for (size_t i = folders->count; i-- > 0;) {
+        if (is_same_cluster(folders, i, place) && archive_folder_is_complete(&folders->items[i].files)) {
+            return i;
+        }
+    }
+    return place;
+}
+
+/* Sets `is_reached` for the folders that a chain of restores links with this one. `queue` has a place for each. */
+static void reach_relatives(const struct stored_folders *folders, size_t from, bool *is_reached, size_t *queue)
+{
+    size_t queued = 0;
+    queue[queued++] = from;
+    is_reached[from] = true;
+    for (size_t next = 0; next < queued; next++) {
+        for (size_t i = 0; i < folders->count; i++) {
+            if (!is_reached[i] && has_piece(folders, i) && are_related(folders, i, queue[next])) {
+                queue[queued++] = i;
+                is_reached[i] = true;
+            }
+        }
+    }
+}
+
+static enum dgraft_status check_relatives(const char *root, const struct stored_folders *folders, size_t newest,
+                                          struct dgraft_why *why)
+{
+    bool *is_reached = calloc(folders->count, sizeof *is_reached);
+    size_t *queue = calloc(folders->count, sizeof *queue);
+    enum dgraft_status status = DGRAFT_OK;
+    if (is_reached == NULL || queue == NULL) {
+        status = dgraft_why_set(why, DGRAFT_STATUS_NO_MEMORY, "out of memory");
+    } else {
+        reach_relatives(folders, newest, is_reached, queue);
+        for (size_t i = newest; status == DGRAFT_OK && i-- > 0;) {
+            if (!is_reached[i] && has_piece(folders, i)) {
+                status = refuse_pair(root, folders, find_newest(folders, i), find_newest(folders, newest),
+                                     "were not restored from each other", why);
+            }
+        }
+    }
+
+    free(is_reached);
+    free(queue);
+    return status;
+}
+
+enum dgraft_status dgraft_stored_check_succession(const char *root, const struct stored_folders *folders,
+                                                  struct dgraft_why *why)
+{
+    size_t newest = folders->count;
+    for (size_t newer = 0; newer < folders->count; newer++) {
+        if (!has_piece(folders, newer)) {
+            continue;
+        }
+
+        newest = newer;
+        for (size_t older = 0; older < newer; older++) {
+            if (overlap(folders, older, newer)) {
+                return refuse_pair(root, folders, find_newest(folders, older), find_newest(folders, newer),
+                                   "ran at the same time", why);
+            }
+        }
+    }
+    return newest != folders->count ? check_relatives(root, folders, newest, why) : DGRAFT_OK;
+}
