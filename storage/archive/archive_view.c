@@ -43,25 +43,11 @@ static int pass_piece(void *context, const char *name)
 /* Finds a folder's runs, and passes on the names of its other files. */
 static int enter_folder(struct archive_view *view, const char *path, struct listing *listing)
 {
-    const int result = dgraft_archive_find_runs(view->below, path, &view->runs, pass_other_name, listing);
-    (void)snprintf(view->folder, sizeof view->folder, "%s", result == 0 ? path : "");
-    return result;
-}
-
-static int view_list(struct dgraft_fs *fs, const char *path, int (*found)(void *context, const char *name),
-                     void *context)
-{
-    struct archive_view *view = view_of(fs);
-    struct listing listing = {.found = found, .context = context, .last = view->last};
-    int result = enter_folder(view, path, &listing);
-    const struct archive_runs runs = view->runs; /* `found` may enter another folder */
-    listing.runs = &runs;
-    if (result == 0 && !runs.has_all) {
-        return view->below->ops->list(view->below, path, pass_piece, &listing);
-    }
-
-    for (uint64_t sequence = ARCHIVE_FIRST_PIECE; result == 0 && sequence <= runs.newest; sequence++) {
-        result = pass_sequence(&listing, sequence);
+    struct archive_runs runs;
+    const int result = dgraft_archive_find_runs(view->below, path, &runs, pass_other_name, listing);
+    if (result == 0) {
+        view->runs = runs;
+        (void)snprintf(view->folder, sizeof view->folder, "%s", path);
     }
     return result;
 }
@@ -102,6 +88,29 @@ static int view_open(struct dgraft_fs *fs, const char *path, enum dgraft_fs_open
 static int view_close(struct dgraft_fs *fs, int file)
 {
     return view_of(fs)->below->ops->close(view_of(fs)->below, file);
+}
+
+static int view_list(struct dgraft_fs *fs, const char *path, int (*found)(void *context, const char *name),
+                     void *context)
+{
+    struct archive_view *view = view_of(fs);
+    struct listing listing = {.found = found, .context = context, .last = view->last};
+    int result = enter_folder(view, path, &listing);
+    if (result == -ENOENT) { /* readers list a path to see whether it is a file, and a piece may have another name */
+        const int file = view_open(fs, path, DGRAFT_FS_READ);
+        return file >= 0 && view_close(fs, file) == 0 ? -ENOTDIR : result;
+    }
+
+    const struct archive_runs runs = view->runs; /* `found` may enter another folder */
+    listing.runs = &runs;
+    if (result == 0 && !runs.has_all) {
+        return view->below->ops->list(view->below, path, pass_piece, &listing);
+    }
+
+    for (uint64_t sequence = ARCHIVE_FIRST_PIECE; result == 0 && sequence <= runs.newest; sequence++) {
+        result = pass_sequence(&listing, sequence);
+    }
+    return result;
 }
 
 static ssize_t view_pread(struct dgraft_fs *fs, int file, void *bytes, size_t size, uint64_t offset)
