@@ -5,6 +5,10 @@ endif()
 set(built PROPERTIES ENVIRONMENT "DGRAFT_BUILD=${PROJECT_BINARY_DIR}")
 dgraft_add_test(archive/cases TIER ci KIND unit NEEDS raftctl raftd
     COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/test_archive.py" -v ${built})
+foreach(name health histories readers)
+    dgraft_add_test(archive/${name} TIER ci KIND unit NEEDS raftctl raftd
+        COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py" -v ${built})
+endforeach()
 
 # Debian's Python cannot load an extension that has sanitizers.
 if(NOT DGRAFT_SANITIZE)

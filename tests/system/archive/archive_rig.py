@@ -4,6 +4,8 @@ import json
 import os
 import re
 import subprocess
+import time
+import unittest
 import urllib.error
 import urllib.request
 from pathlib import Path
@@ -13,6 +15,7 @@ from harness import HOST, PATIENCE, Nodes, member_list, until
 BUILD = Path(os.environ["DGRAFT_BUILD"]).resolve()
 RAFTCTL = BUILD / "tools/raftctl/raftctl"
 RAFTD = BUILD / "tools/raftd/raftd"
+QUICK = "--every", "50ms"
 
 
 class Site(Nodes):
@@ -63,6 +66,14 @@ class Site(Nodes):
         until(f"entry {index} in the archive", lambda: self.metric("index") >= index)
         return index
 
+    def await_health(self):
+        until("a healthy archive", lambda: self.get("health")[0] == 200)
+
+    @staticmethod
+    def is_later_than(archive):
+        """Returns whether a new folder would get a later name than all of that archive."""
+        return time.strftime("%Y%m%dT%H%M%SZ", time.gmtime()) > max(archive.glob("2*")).name[:16]
+
     def folders(self):
         return sorted(self.archive.glob("2*"))
 
@@ -83,3 +94,18 @@ class Site(Nodes):
     def restore(self, name, source, *options, **how):
         return self.raftctl("restore", name, "--from", source, "--cluster", "again", "--node", 1, "--members",
                             member_list(1), *options, **how)
+
+
+class ArchiveCase(unittest.TestCase):
+    def setUp(self):
+        self.site = self.enterContext(Site())
+
+    def archive_puts(self, count):
+        """Returns the indexes of puts that are each in a piece of their own."""
+        site = self.site
+        site.found(1)
+        site.start_archiver(*QUICK)
+        site.await_entry(1)
+        indexes = [site.await_entry(site.put(f"key{i}")) for i in range(count)]
+        self.assertEqual(site.archiver.stop(), 0)
+        return indexes

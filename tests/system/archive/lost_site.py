@@ -120,7 +120,7 @@ def find_leader(site):
 
 
 def copy_archive(site):
-    run("rclone", "copy", "--config", "", "--immutable", "--exclude", ".*", site.archive, site.directory / "far")
+    run("rclone", "copy", "--config", "", "--size-only", "--exclude", ".*", site.archive, site.directory / "far")
     time.sleep(0.5)
 
 

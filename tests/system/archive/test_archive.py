@@ -8,26 +8,11 @@ import signal
 import time
 import unittest
 
-from archive_rig import RAFTD, Site
+from archive_rig import QUICK, RAFTD, ArchiveCase
 from harness import fill_disk, run, small_disk, until, use_own_mounts
 
-QUICK = "--every", "50ms"
 
-
-class Archive(unittest.TestCase):
-    def setUp(self):
-        self.site = self.enterContext(Site())
-
-    def archive_puts(self, count):
-        """Returns the indexes of puts that are each in a piece of their own."""
-        site = self.site
-        site.found(1)
-        site.start_archiver(*QUICK)
-        site.await_entry(1)
-        indexes = [site.await_entry(site.put(f"key{i}")) for i in range(count)]
-        self.assertEqual(site.archiver.stop(), 0)
-        return indexes
-
+class Archive(ArchiveCase):
     def test_a_restore_to_the_end_needs_no_option_and_skips_indexes(self):
         site = self.site
         last = self.archive_puts(3)[-1]
@@ -154,7 +139,7 @@ class Archive(unittest.TestCase):
         site.found(2)
         site.start_archiver(*QUICK)
         site.await_entry(site.put("key"))
-        self.assertEqual(site.get("health")[0], 200)
+        site.await_health()
         site.nodes[2].crash()
         until("an old archive", lambda: site.metric("age_seconds") > 1)
 
@@ -170,7 +155,8 @@ class Archive(unittest.TestCase):
         until("an unhealthy archiver", lambda: site.get("health")[0] == 503)
         (volume / "filler").unlink()
         site.await_entry(during)
-        self.assertEqual((site.get("health")[0], site.metric("gaps_total")), (200, 0))
+        site.await_health()
+        self.assertEqual(site.metric("gaps_total"), 0)
         self.assertEqual(list(site.keys(site.archive)), ["before", "during"])
         site.archiver.crash()
 
@@ -187,11 +173,12 @@ class Archive(unittest.TestCase):
             path.write_bytes(path.read_bytes().replace(b"value", b"valve"))
         site.nodes[1].pause()  # or a new folder would be the successor
 
-        site.start_archiver(*QUICK, "--keep", "1s")
+        site.start_archiver(*QUICK, "--keep", "1s", "--backup-every", "1s")
         until("the complaint", lambda: "is damaged, so the folders before it are kept" in site.archiver.log())
         self.assertTrue(first.exists())
         site.nodes[1].resume()
-        until("the deletion", lambda: len(site.folders()) == 1)
+        until("the deletion", lambda: not any(folder.exists() for folder in (first, *later)))
+        site.archiver.stop()
         self.assertEqual(list(site.keys(site.archive)), ["key"])
 
     def test_periods_need_a_unit(self):
@@ -233,7 +220,7 @@ class Archive(unittest.TestCase):
         for i in range(new_puts):
             site.put(f"new{i}")
         site.start_archiver(*QUICK)
-        until("a current archive", lambda: site.get("health")[0] == 200)
+        until("a verdict", lambda: ("two histories" if new_puts <= 2 else "healthy\n") in site.get("health")[1])
         self.assertEqual(site.metric("gaps_total"), 1)
         self.assertEqual(list(site.keys(site.folders()[1])), ["base", *(f"new{i}" for i in range(new_puts))])
         self.assertEqual(list(site.keys(site.folders()[0], "--to", old)), ["base", "old0", "old1"])

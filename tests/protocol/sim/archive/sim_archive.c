@@ -103,6 +103,8 @@ static void start_process(struct sim_archive *archive)
     }
 
     sim_trace_line(&world->run->trace, 0, "archiver: starts");
+    archive->options.keep_ns = sim_life_draw_ms(world, 1000, 15000);
+    archive->options.is_keep_assumed = sim_random_chance(world->random, SIM_PERCENT(30));
     archiver_open(&archive->archiver, &archive->options);
     archive->has_draft = false;
     archive->checks = (struct archive_checks){.epoch = 0};
@@ -398,7 +400,6 @@ static bool prepare_archive(struct sim_archive *archive, struct sim_life_world *
                                          .sink = {.context = archive, .log = log_line}};
     options->every_ns = sim_life_draw_ms(world, 200, 1000);
     options->backup_every_ns = sim_life_draw_ms(world, 1000, 8000);
-    options->keep_ns = sim_life_draw_ms(world, 1000, 15000);
     options->piece_bytes = sim_random_between(world->random, 1000, 10000);
     options->folder_bytes = sim_random_between(world->random, 20000, 200000);
     return true;

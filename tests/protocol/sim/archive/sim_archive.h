@@ -14,6 +14,7 @@
  *   I-HEALTH   An archive that is called healthy can be restored up to its newest entry. So can a copy that also has
  *              the files that a rollback has lost.
  *   I-KEEP     A backup is deleted only if its folder has had no piece for the keeping time, and a newer one is complete.
+ *              Without --keep, none is deleted that was overdue at the start.
  *   L-ARCHIVE  Soon after the faults, the archive is healthy, and stays current without a gap. */
 #ifndef SIM_ARCHIVE_H
 #define SIM_ARCHIVE_H

@@ -149,6 +149,10 @@ void sim_archive_check_removal(struct sim_archive *archive, const char *path)
             FAIL(archive, "I-KEEP: %s is deleted before its time", path);
         }
     }
+    if (archive->options.is_keep_assumed && !archive_folder_has_hole(&folder) && folder.last.sequence != 0 &&
+        folder.last.run_ns + archive->options.keep_ns <= archiver_tip(&archive->archiver).opened_run_ns) {
+        FAIL(archive, "I-KEEP: %s was overdue at the start, and is deleted without --keep", path);
+    }
     sim_archive_count(archive, SIM_COUNT_ARCHIVE_EXPIRED);
 }
 

@@ -1,0 +1,68 @@
+#!/usr/bin/env -S python3 -B
+"""Readers of an archive that has many files, is packed, or loses a folder meanwhile."""
+
+import os
+import shutil
+import subprocess
+import unittest
+
+from archive_rig import QUICK, RAFTCTL, ArchiveCase
+from harness import run, until
+
+
+class Readers(ArchiveCase):
+    def test_last_and_max_age_read_only_the_end(self):
+        site = self.site
+        site.found(1)
+        site.start_archiver("--every", "10ms")
+        site.await_health()
+        (site.directory / "rows").write_text("".join(f'{{"key": "row{i}", "value": "v"}}\n' for i in range(300)))
+        until("many pieces", lambda: site.ask("load", "--json", "--rate", 300, "rows") is not None and
+              len(list(site.archive.glob("*/log-*"))) > 300)
+        site.await_entry(site.put("plain"))
+        site.ask("put", "row7", "new", "--if-value", "v")
+        site.await_entry(site.put("last"))
+        self.assertEqual(site.archiver.stop(), 0)
+
+        for options in [], ["--kind", "put"], ["--key", "row7"], ["--prefix", "row"]:
+            whole = site.raftctl("log", site.archive, "--json", *options).splitlines()
+            whole = [line for line in whole if line.startswith("{")]
+            for count in 1, 5:
+                said = site.raftctl("log", site.archive, "--json", "--last", count, *options).splitlines()
+                self.assertEqual([line for line in said if line.startswith("{")], whole[-count:])
+
+        for path in sorted(site.archive.glob("*/log-*"))[5:100]:
+            path.write_bytes(b"unread")
+        for path in site.archive, site.folders()[0]:
+            self.assertIn("PUT last", site.raftctl("log", path, "--kind", "put", "--last", 1))
+        site.raftctl("inspect", site.archive, "--max-age", "10m")
+        site.raftctl("inspect", site.archive, code=1)
+
+    def test_log_reads_a_tar_file(self):
+        site = self.site
+        self.archive_puts(2)
+        for path in site.archive, site.folders()[0]:
+            run("tar", "-cf", site.directory / "packed.tar", "-C", path.parent, path.name)
+            self.assertIn("PUT key1", site.raftctl("log", "packed.tar"))
+
+    def test_verify_outlasts_a_folder_that_expires(self):
+        site = self.site
+        site.found(1)
+        site.start_archiver(*QUICK, "--backup-every", "1s")
+        until("two backups", lambda: site.put("key") and len(list(site.archive.glob("*/snapshot-*"))) >= 2)
+        self.assertEqual(site.archiver.stop(), 0)
+        site.ask("backup", "backup")
+
+        # The pipe holds the command after it has listed the folders.
+        os.mkfifo(site.directory / "pipe")
+        verify = subprocess.Popen([RAFTCTL, "verify", site.archive, "pipe"], cwd=site.directory, text=True,
+                                  stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        with verify:
+            with open(site.directory / "pipe", "wb") as pipe:
+                shutil.rmtree(site.folders()[0])
+                pipe.write((site.directory / "backup").read_bytes())
+            self.assertIn("sound", verify.communicate()[0])
+
+
+if __name__ == "__main__":
+    unittest.main()
