@@ -1,4 +1,5 @@
-/* Shows a folder of an archive as a node's directory, as it was when it ended with a certain piece (archive_files.h). */
+/* Shows a folder of an archive as a node's directory, as it was when it ended with a certain piece
+ * (archive_files.h). */
 #include "archive_files.h"
 #include "storage/names/file_names.h"
 

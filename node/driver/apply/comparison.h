@@ -65,8 +65,8 @@ struct comparison {
 
 /* Adds a checkpoint, or replaces the one with the same last entry. */
 void dgraft_comparison_add_own(struct comparison *comparison, const struct dgraft_checkpoint *checkpoint);
-/* The same for another member. If it has restarted, all but its contested results are forgotten first; if it has rebuilt
- * its state differently, or trusts it again, its digests are. */
+/* The same for another member. If it has restarted, all but its contested results are forgotten first; if it has
+ * rebuilt its state differently, or trusts it again, its digests are. */
 void dgraft_comparison_add_report(struct comparison *comparison, dgraft_node_id id, const struct dgraft_report *report);
 /* Forgets this node's checkpoints, because its state was replaced. */
 void dgraft_comparison_drop_own(struct comparison *comparison);

@@ -360,7 +360,7 @@ tests:
           - {labels: '{alertname="DgraftNoMetrics",cluster="new"}', value: 3}
           - {labels: '{alertname="DgraftWritesStopped",cluster="new"}', value: 1}
 
-  - name: archivers that lag, have never caught up, are silent, or have a gap; later none is scraped
+  - name: archivers that lag, have never caught up, are silent or unhealthy, or have a gap; later none is scraped
     interval: 1m
     input_series:
       - {series: 'up{job="j",instance="good"}', values: 1x19 stale}
@@ -370,6 +370,9 @@ tests:
       - {series: 'dgraft_archive_age_seconds{job="j",instance="lags"}', values: 0+10x19 stale}
       - {series: 'up{job="j",instance="never"}', values: 1x19 stale}
       - {series: 'dgraft_archive_age_seconds{job="j",instance="never"}', values: Inf Inf Inf Inf Inf Inf Inf Inf Inf Inf}
+      - {series: 'up{job="j",instance="sick"}', values: 1x19 stale}
+      - {series: 'dgraft_archive_age_seconds{job="j",instance="sick"}', values: 1x19 stale}
+      - {series: 'dgraft_archive_healthy{job="j",instance="sick"}', values: 1x4 0x14 stale}
       - {series: 'up{job="j",instance="silent"}', values: 1x4 0x14 stale}
       - {series: 'dgraft_archive_age_seconds{job="j",instance="silent"}', values: 1x4 stale}
     promql_expr_test:
@@ -378,6 +381,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="DgraftArchiveBehind",instance="lags"}', value: 1}
           - {labels: '{alertname="DgraftArchiveBehind",instance="never"}', value: 1}
+          - {labels: '{alertname="DgraftArchiveBehind",instance="sick"}', value: 1}
           - {labels: '{alertname="DgraftArchiveBehind",instance="silent"}', value: 1}
           - {labels: '{alertname="DgraftArchiveGap",instance="good"}', value: 1}
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing",alertname="DgraftArchiveBehind"})

@@ -214,7 +214,8 @@ static enum dgraft_status draw_number(const struct archive_writer *writer, uint6
                : dgraft_why_set(why, DGRAFT_STATUS_IO, "the system gives no random numbers");
 }
 
-/* A cluster that has followed another one without a proof must still do so when the folders that show it have expired. */
+/* A cluster that has followed another one without a proof must still do so when the folders that show it have
+ * expired. */
 static enum dgraft_status choose_salt(const struct archive_writer *writer, struct archive_name *name,
                                       struct dgraft_why *why)
 {
@@ -451,8 +452,8 @@ static bool holds_lock(const struct archive_writer *writer)
     return measure_file(fs, writer->root, ARCHIVE_LOCK_FILE) != -ENOENT;
 }
 
-/* A directory that has lost both its lock and its newest folder is another one, such as the mount point of its volume. An
- * archive that began there would look healthy, and lack the history. */
+/* A directory that has lost both its lock and its newest folder is another one, such as the mount point of its volume.
+ * An archive that began there would look healthy, and lack the history. */
 static enum dgraft_status check_same_root(const struct archive_writer *writer, struct dgraft_why *why)
 {
     char path[ARCHIVE_PATH_BYTES];

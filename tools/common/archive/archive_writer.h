@@ -56,7 +56,8 @@ DGRAFT_MUST_USE enum dgraft_status archive_writer_begin(struct archive_writer *w
 DGRAFT_MUST_USE enum dgraft_status archive_writer_append(struct archive_writer *writer, struct archive_records records,
                                                          struct dgraft_why *why);
 
-/* Returns an error if the newest folder has lost its oldest file, or its newest. Also counts some of its earlier pieces. */
+/* Returns an error if the newest folder has lost its oldest file, or its newest. Also counts some of its earlier
+ * pieces. */
 DGRAFT_MUST_USE enum dgraft_status archive_writer_watch(struct archive_writer *writer, struct dgraft_why *why);
 
 void archive_writer_note_backup(struct archive_writer *writer, uint64_t bytes);

@@ -1,6 +1,7 @@
 /* The act "archive": the archiver follows a cluster of the act "life" (sim_life.h), through its faults, upgrades and
  * a restore. Its own power fails, its disk fills up or is rolled back, and its time of day jumps by years. It is
- * offered old backups, and those of the cluster before the restore. The act makes the turns of its threads, and HTTP is left out.
+ * offered old backups, and those of the cluster before the restore. The act makes the turns of its threads, and HTTP is
+ * left out.
  *
  *   sim_archive.c        the archiver's process, its faults, and the story
  *   sim_archive_check.c  the rules

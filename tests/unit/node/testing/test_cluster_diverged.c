@@ -280,7 +280,8 @@ static void restart(unsigned id)
     dgraft_test_start(test, id);
 }
 
-/* Members 1 and 3 are disputed, and 3 is wrong. One saves its state; the other leads, and keeps the log for member 2. */
+/* Members 1 and 3 are disputed, and 3 is wrong. One saves its state; the other leads, and keeps the log for member
+ * 2. */
 static void save_disputed_state(unsigned id)
 {
     open_cluster(3);
