@@ -331,10 +331,11 @@ enum dgraft_status dgraft_stored_judge_folder(const struct stored_folder *folder
 {
     const bool was_read = status == DGRAFT_OK || status == DGRAFT_STATUS_DAMAGED || status == DGRAFT_STATUS_NOT_FOUND;
     if (was_read && state->base == 0 && source->backup == NULL) {
-        return dgraft_why_set(why, DGRAFT_STATUS_NOT_FOUND,
-                              "the backup in %.200s is damaged; use another copy of the archive. An older folder "
-                              "gives only an earlier state; `raftctl inspect` shows how far each reaches",
-                              folder->path);
+        return dgraft_why_set(
+            why, DGRAFT_STATUS_NOT_FOUND,
+            "the backup in %.200s is damaged, or has just expired; use another copy of the archive. "
+            "An older folder gives only an earlier state; `raftctl inspect` shows how far each reaches",
+            folder->path);
     }
     if (status != DGRAFT_OK) {
         return status == DGRAFT_STATUS_DAMAGED ? DGRAFT_STATUS_NOT_FOUND : status;

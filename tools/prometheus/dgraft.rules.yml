@@ -512,7 +512,7 @@ groups:
         annotations:
           summary: >-
             {{ with $labels.instance }}The archive of {{ . }} is not healthy, or its archiver gives no metrics.
-            Its /health and its log say why.{{ else }}No archiver is scraped. Run `raftctl archive` with --http.{{ end }}
+            Its /health says why.{{ else }}No archiver is scraped. Run `raftctl archive` with --http.{{ end }}
 
       - alert: DgraftArchiveGap
         expr: >

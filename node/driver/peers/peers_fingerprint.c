@@ -76,9 +76,7 @@ bool dgraft_peers_reach_own_entry(struct peers *peers)
         if (peers->log->pending.restart != 0) {
             return false; /* the storage has yet to judge whether the snapshot that arrived is inherited, too */
         }
-        struct dgraft_found found;
-        dgraft_storage_found(peers->log->storage, &found);
-        admission->inherited = dgraft_max(found.inherited, admission->inherited);
+        admission->inherited = dgraft_max(dgraft_storage_inherited(peers->log->storage), admission->inherited);
     }
 
     const dgraft_index last = dgraft_min(peers->base->commit, peers->log->durable);

@@ -185,6 +185,9 @@ struct dgraft_found {
 /* Fills in *found with what dgraft_storage_open found. Term, vote, log and snapshot reflect later writes, too. */
 void dgraft_storage_found(const struct dgraft_storage *storage, struct dgraft_found *found);
 
+/* Returns only `inherited`. Unlike dgraft_storage_found, it may run while another thread works on snapshots. */
+dgraft_index dgraft_storage_inherited(const struct dgraft_storage *storage);
+
 /* One group of writes. It becomes durable as a whole or not at all, except that term and vote are durable first. */
 struct dgraft_storage_write {
     bool state; /* save `term` and `vote` */

@@ -52,7 +52,7 @@ class Health(ArchiveCase):
     def test_max_age_fails_for_a_copy_that_is_old_or_damaged(self):
         site = self.site
         self.archive_puts(2)
-        self.assertIn("current: can be restored", site.raftctl("inspect", site.archive, "--max-age", "10m"))
+        self.assertIn('current: cluster "demo"', site.raftctl("inspect", site.archive, "--max-age", "10m"))
         until("an old copy", lambda: "stale" in site.raftctl("inspect", site.archive, "--max-age", "50ms", code=None))
         site.raftctl("inspect", site.archive, "--max-age", "50ms", code=1)
         self.assertIn("no archive", site.raftctl("inspect", "n1", "--max-age", "10m", code=1))

@@ -154,7 +154,9 @@ struct archive_health archive_health_of(struct archiver *archiver)
         health.age_ns = archiver_clock_ns(archiver) - tip.fresh_at_ns;
     }
 
-    if (tip.fresh_at_ns == 0 || tip.cannot_write || tip.is_refusing || tip.based_run_ns == 0) {
+    if (backup_failure.code != DGRAFT_OK && tip.awaits_backup && !tip.is_complete && !tip.is_refusing) {
+        (void)snprintf(why, sizeof health.why, "its newest folder has no backup: %s", backup_failure.text);
+    } else if (tip.fresh_at_ns == 0 || tip.cannot_write || tip.is_refusing || tip.based_run_ns == 0) {
         (void)snprintf(why, sizeof health.why, "the archive is not current: %s", explain_age(&tip));
     } else if (!is_judged) {
         (void)snprintf(why, sizeof health.why, "the archive has not been checked yet");
@@ -163,8 +165,6 @@ struct archive_health archive_health_of(struct archiver *archiver)
     } else if (health.age_ns > archive_age_max_ns(archiver)) {
         (void)snprintf(why, sizeof health.why, "the archive is %" PRIu64 " s old: %s", health.age_ns / NS_PER_S,
                        explain_age(&tip));
-    } else if (backup_failure.code != DGRAFT_OK && !tip.is_complete) {
-        (void)snprintf(why, sizeof health.why, "its newest folder has no backup: %s", backup_failure.text);
     } else if (is_backup_overdue(archiver, &tip)) {
         (void)snprintf(why, sizeof health.why, "a backup is overdue; check the members' `save`, and the link to them");
     } else {

@@ -125,9 +125,8 @@ static enum dgraft_status check_room(const struct archive_writer *writer, uint64
     if (bytes >
         archive_room_bytes(writer->system->fs, writer->lock, writer->backup_bytes, archive_writer_reserve(writer))) {
         return dgraft_why_set(why, DGRAFT_STATUS_FULL,
-                              "the volume of %.300s is almost full, or out of inodes; free some, or shorten --keep and "
-                              "--backup-every",
-                              writer->root);
+                              "the volume of %.300s is almost full, or out of inodes; free some%s", writer->root,
+                              archive_writer_has_expired(writer) ? "" : ", or shorten --keep and --backup-every");
     }
     return DGRAFT_OK;
 }

@@ -85,6 +85,14 @@ static void note_record(void *context, const char *path, uint64_t offset, const 
     }
 }
 
+static void warn_of_lead(uint64_t lead_ns, const char *where)
+{
+    (void)fprintf(stderr,
+                  "warning: the log's time was ahead of the clock by up to %" PRIu64
+                  " s %s, so a time may select other entries than you mean; use an index instead\n",
+                  (lead_ns + NS_PER_S / 2) / NS_PER_S, where);
+}
+
 /* Returns when entry `kept` was stored; 0: unknown. */
 static uint64_t compare_clocks(struct dgraft_fs *fs, const char *path, uint64_t last_time_ns, dgraft_index kept)
 {
@@ -101,10 +109,7 @@ static uint64_t compare_clocks(struct dgraft_fs *fs, const char *path, uint64_t 
         return ahead.kept_clock_ns;
     }
 
-    (void)fprintf(stderr,
-                  "warning: the log's time was ahead of the clock by up to %" PRIu64
-                  " s %s, so a time may select other entries than you mean; use an index instead\n",
-                  (ahead.most_ns + NS_PER_S / 2) / NS_PER_S, where);
+    warn_of_lead(ahead.most_ns, where);
     return ahead.kept_clock_ns;
 }
 
@@ -158,7 +163,12 @@ void point_print(FILE *stream, struct dgraft_fs *fs, const struct dgraft_stored_
 
     warn_of_same_period(source, &state->dropped, period_end_ns);
     if (state->summary.term == DGRAFT_ARCHIVE_TERM) {
-        return; /* its batches have the log's time, and no clock to compare that with */
+        /* Its batches have the log's time, so only this machine's clock can be compared with that. */
+        const uint64_t lead_ns = dgraft_sub_or_zero(state->end.log_time_ns, cli_when_now_ns());
+        if (lead_ns >= AHEAD_MIN_NS) {
+            warn_of_lead(lead_ns, "at its end");
+        }
+        return;
     }
 
     const uint64_t stored_ns = compare_clocks(dgraft_history_fs(&view, fs, state->applied.index), source->path,

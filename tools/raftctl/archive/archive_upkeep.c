@@ -43,7 +43,9 @@ static bool fetch_to_file(struct upkeep *upkeep, const struct archive_tip *tip, 
     const bool is_fetched = backup.client != NULL && backup_fetch(&backup);
     dgraft_client_close(backup.client);
     if (!is_fetched) {
-        (void)dgraft_why_set(why, DGRAFT_STATUS_IO, "it could not be fetched");
+        (void)dgraft_why_set(why, DGRAFT_STATUS_IO, "%s",
+                             backup.lacks_room ? "it does not fit on the volume; free some space"
+                                               : "it could not be fetched");
         return false;
     }
     if (backup.last_copy_of != 0 || backup.is_in_doubt) {

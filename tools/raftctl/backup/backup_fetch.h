@@ -19,6 +19,7 @@ struct backup {
     int file;
     uint64_t diverged_node; /* the one that did; 0: none */
     bool is_in_doubt;       /* its state differs from that of another member */
+    bool lacks_room;        /* it has failed because of `bytes_max` */
     struct backup_contents contents;
     uint64_t last_copy_of; /* the node whose memory it is from, as a last resort; 0: it has every confirmed write */
     uint64_t newest_known; /* the highest commit index that any server has reported */

@@ -221,11 +221,13 @@ static void judge_all(const struct report *report, const struct stored_folders *
         return;
     }
 
-    char gaps[32];
+    char point[POINT_TEXT_BYTES];
+    char age[INSPECT_AGE_TEXT_BYTES];
     const struct stored_folder *end = inspect_archive_choose(folders, report->path, verdict);
-    (void)snprintf(gaps, sizeof gaps, ", with %u gap%s", report->gaps, report->gaps == 1 ? "" : "s");
     if (end != NULL) {
-        inspect_archive_describe_end(verdict, "healthy", end, gaps);
+        inspect_archive_say(verdict, "healthy", "can be restored up to %s, with %u gap%s; %s",
+                            point_text(end->last.position.index, end->last.log_time_ns, point), report->gaps,
+                            report->gaps == 1 ? "" : "s", inspect_archive_age_text(end, age));
     }
 }
 
@@ -280,6 +282,9 @@ static void check_folders(struct report *report, const struct stored_folders *fo
         if (checked.damage[0] != '\0' &&
             dgraft_stored_read_folder(report->fs, folder->path, NULL, &again, NULL) == DGRAFT_OK &&
             !again.files.has_snapshot_file) {
+            if (report->period.history == folder->history) {
+                report->period = (struct period){.history = 0}; /* the folders before it have gone first */
+            }
             continue;
         }
 

@@ -22,12 +22,13 @@ __attribute__((format(printf, 3, 4))) void inspect_archive_say(struct inspect_ar
 
 /* inspect_archive_end.c */
 
+#define INSPECT_AGE_TEXT_BYTES 192u
+
 /* Returns the folder that has the newest state, or NULL after it has written a verdict. */
 const struct stored_folder *inspect_archive_choose(const struct stored_folders *folders, const char *path,
                                                    struct inspect_archive_verdict *verdict);
-/* Writes how far that folder goes. `gaps` follows its last entry. */
-void inspect_archive_describe_end(struct inspect_archive_verdict *verdict, const char *word,
-                                  const struct stored_folder *folder, const char *gaps);
+/* Returns `text`, which says whose that folder is, and how old. */
+const char *inspect_archive_age_text(const struct stored_folder *folder, char text[INSPECT_AGE_TEXT_BYTES]);
 /* Judges that folder by its age, its backup and its newest pieces. */
 void inspect_archive_judge_age(struct dgraft_fs *fs, const struct stored_folder *folder, uint64_t age_max_ns,
                                struct inspect_archive_verdict *verdict);

@@ -3,7 +3,6 @@
 
 #include "tools/common/cli/time/cli_rfc3339.h"
 #include "tools/common/cli/time/cli_when.h"
-#include "tools/raftctl/common/point_options.h"
 #include "wire/posix/min_max.h"
 #include "wire/posix/time_units.h"
 
@@ -69,17 +68,14 @@ static bool check_newest_files(struct dgraft_fs *fs, const struct stored_folder 
     return true;
 }
 
-void inspect_archive_describe_end(struct inspect_archive_verdict *verdict, const char *word,
-                                  const struct stored_folder *folder, const char *gaps)
+const char *inspect_archive_age_text(const struct stored_folder *folder, char text[INSPECT_AGE_TEXT_BYTES])
 {
-    char point[POINT_TEXT_BYTES];
     char time[CLI_RFC3339_BYTES];
     const uint64_t through_ns = folder->files.last.through_ns;
-    inspect_archive_say(verdict, word,
-                        "can be restored up to %s%s; cluster \"%s\" was current at %s, %" PRIu64 " s ago",
-                        point_text(folder->last.position.index, folder->last.log_time_ns, point), gaps,
-                        folder->files.last.identity.cluster_name, cli_rfc3339(through_ns, time),
-                        dgraft_sub_or_zero(cli_when_now_ns(), through_ns) / NS_PER_S);
+    (void)snprintf(text, INSPECT_AGE_TEXT_BYTES, "cluster \"%s\" was current at %s, %" PRIu64 " s ago",
+                   folder->files.last.identity.cluster_name, cli_rfc3339(through_ns, time),
+                   dgraft_sub_or_zero(cli_when_now_ns(), through_ns) / NS_PER_S);
+    return text;
 }
 
 void inspect_archive_judge_age(struct dgraft_fs *fs, const struct stored_folder *folder, uint64_t age_max_ns,
@@ -87,18 +83,23 @@ void inspect_archive_judge_age(struct dgraft_fs *fs, const struct stored_folder 
 {
     char name[DGRAFT_SNAPSHOT_NAME_BYTES];
     char time[CLI_RFC3339_BYTES];
+    char age[INSPECT_AGE_TEXT_BYTES];
     const uint64_t through_ns = folder->files.last.through_ns;
     const uint64_t now_ns = cli_when_now_ns();
     if (dgraft_sub_or_zero(now_ns, through_ns) > age_max_ns) {
-        inspect_archive_describe_end(verdict, "stale", folder, "");
+        inspect_archive_say(verdict, "stale", "%s; check the archiver, and the job that copies its files",
+                            inspect_archive_age_text(folder, age));
     } else if (dgraft_sub_or_zero(through_ns, now_ns) > age_max_ns) {
         inspect_archive_say(verdict, "stale",
-                            "its age is unknown, because it ends at %s, in the future; check the clocks",
+                            "its age is unknown, because it ends at %s, in the future; a clock of the cluster was "
+                            "ahead, or this one is behind",
                             cli_rfc3339(through_ns, time));
     } else if (!check_newest_files(fs, folder, name)) {
         inspect_archive_say(verdict, "damaged", "`%s` in %.300s is missing or damaged; " ARCHIVE_DAMAGE_REMEDY, name,
                             folder->path);
     } else {
-        inspect_archive_describe_end(verdict, "current", folder, "");
+        inspect_archive_say(verdict, "current",
+                            "%s; its newest folder lacks no file, and its backup and last pieces are intact",
+                            inspect_archive_age_text(folder, age));
     }
 }

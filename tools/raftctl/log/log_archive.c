@@ -7,6 +7,7 @@
 #include "tools/raftctl/inspect/inspect_follow.h"
 #include "wire/posix/min_max.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -69,6 +70,19 @@ static bool may_match(const struct archive_show *show, size_t place)
     return !begins_after && (!ends_before || archive_folder_has_hole(&folder->files));
 }
 
+/* The archiver begins to delete a folder with its backup. */
+static bool has_expired(const struct archive_show *show, const struct stored_folder *folder)
+{
+    char name[DGRAFT_SNAPSHOT_NAME_BYTES];
+    char path[ARCHIVE_PATH_BYTES];
+    dgraft_snapshot_name(folder->files.backup, name);
+    const int file = show->fs->ops->open(show->fs, dgraft_archive_path(folder->path, name, path), DGRAFT_FS_READ);
+    if (file >= 0) {
+        (void)show->fs->ops->close(show->fs, file);
+    }
+    return file == -ENOENT && folder->files.backup.index != 0;
+}
+
 /* Shows or counts the matches in a folder. Returns their number. */
 static uint64_t read_part(struct archive_show *show, size_t place, struct log_options options, struct log_part *part)
 {
@@ -80,7 +94,11 @@ static uint64_t read_part(struct archive_show *show, size_t place, struct log_op
         return 0;
     }
 
-    const bool good = log_show(&options, dgraft_archive_view(&view, show->fs, folder->files.runs.newest), folder->path);
+    const bool good = !has_expired(show, folder) &&
+                      log_show(&options, dgraft_archive_view(&view, show->fs, folder->files.runs.newest), folder->path);
+    if (!good && has_expired(show, folder)) {
+        log_print_message(&options, folder->path, "this folder has expired meanwhile; run the command again");
+    }
     show->good = show->good && good;
     return part->matches;
 }
