@@ -1,11 +1,11 @@
 /* Chooses and judges the folders of an archive (stored_archive.h). */
 #include "stored_archive.h"
 
-#include "lineage.h"
 #include "storage/names/file_names.h"
 #include "stored_parts.h"
 #include "wire/advice/words.h"
 
+#include <dgraft/restore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -200,19 +200,14 @@ static bool shows_more(const struct stored_folders *folders, size_t place, size_
            (place >= chosen && archive_folder_has_hole(&folder->files));
 }
 
-/* Returns whether an older history was given up on purpose: for a cluster that was restored, or to return to an earlier
- * one. Otherwise a newer history that is shorter may be an old copy, or a cluster that is empty by mistake. */
+/* Returns whether an older history was given up on purpose. A newer one that is shorter may instead be an old copy. If
+ * 0.10.0 has followed it, and neither has skipped indexes as a restore does, it may be empty by mistake. */
 static bool was_given_up(const struct stored_folders *folders, size_t older, size_t chosen)
 {
     const struct archive_name *names = folders->names;
-    bool has_returned = false;
-    for (size_t i = 0; i < older; i++) {
-        has_returned = has_returned || folders->items[i].history == folders->items[chosen].history;
-    }
     return names[older].fingerprint != names[chosen].fingerprint &&
-           (has_returned || !archive_name_needs_no_proof(&names[chosen]) ||
-            lineage_shows(folders->items[older].files.last.identity.cluster,
-                          folders->items[chosen].files.last.identity.cluster));
+           (!archive_name_needs_no_proof(&names[chosen]) ||
+            folders->items[older].last.position.index >= DGRAFT_RESTORE_SKIP_DEFAULT);
 }
 
 static enum dgraft_status choose_end(const char *root, const struct stored_folders *folders, size_t *chosen,

@@ -46,19 +46,19 @@ static bool are_related(const struct stored_folders *folders, size_t one, size_t
     const uint64_t other_cluster = identity_of(folders, other)->cluster;
     return is_same_cluster(folders, one, other) || lineage_shows(cluster, other_cluster) ||
            lineage_shows(other_cluster, cluster) ||
-           archive_name_needs_no_proof(&folders->names[dgraft_max(one, other)]);
+           archive_name_needs_no_proof(&folders->names[dgraft_max_size(one, other)]);
 }
 
-/* Returns whether a folder does not end before a later one of another cluster begins. A restored cluster's clock may be
- * behind, so the archiver's counts, too, unless the log's time puts the two in the other order. */
+/* Returns whether a folder goes on after a later one of another cluster has begun. A restored cluster's clock may be
+ * behind, but not behind the last entry of its files. So for an idle folder, the archiver's clock must agree. */
 static bool overlap(const struct stored_folders *folders, size_t older, size_t newer)
 {
     const struct stored_folder *one = &folders->items[older];
-    const struct stored_folder *other = &folders->items[newer];
-    const uint64_t begins_ns = dgraft_max(other->begin.log_time_ns, folders->names[newer].time_s * NS_PER_S);
-    const bool is_reversed = one->begin.log_time_ns > other->files.last.through_ns &&
-                             !lineage_shows(identity_of(folders, newer)->cluster, identity_of(folders, older)->cluster);
-    return !is_same_cluster(folders, older, newer) && (one->files.last.through_ns > begins_ns || is_reversed);
+    const uint64_t begins_ns = folders->items[newer].begin.log_time_ns;
+    const bool has_later_entry = begins_ns != 0 && one->last.log_time_ns > begins_ns;
+    const bool was_current =
+        one->files.last.through_ns > dgraft_max(begins_ns, folders->names[newer].time_s * NS_PER_S);
+    return !is_same_cluster(folders, older, newer) && (has_later_entry || was_current);
 }
 
 static enum dgraft_status refuse_pair(const char *root, const struct stored_folders *folders, size_t one, size_t other,

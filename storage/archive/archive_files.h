@@ -40,7 +40,7 @@ struct archive_name {
     uint32_t salt;        /* random, except for ARCHIVE_UNPROVEN; 0: the name has none, as in 0.10.0 */
 };
 
-/* In a salt: 0.10.0 has begun to archive this cluster after another one, and recorded no proof of a restore. */
+/* In a salt: 0.10.0 has archived this cluster beside another one, and recorded no proof of a restore. */
 #define ARCHIVE_UNPROVEN 1u
 
 static inline bool archive_name_needs_no_proof(const struct archive_name *name)

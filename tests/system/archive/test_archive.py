@@ -171,12 +171,13 @@ class Archive(ArchiveCase):
         first, *later = site.folders()
         for path in (path for folder in later for path in folder.glob("snapshot-*")):
             path.write_bytes(path.read_bytes().replace(b"value", b"valve"))
-        site.nodes[1].pause()  # or a new folder would be the successor
+        (site.archive / ".backup").unlink(missing_ok=True)
+        (site.archive / ".backup").mkdir()  # or a new folder would be the successor
 
         site.start_archiver(*QUICK, "--keep", "1s", "--backup-every", "1s")
         until("the complaint", lambda: "is damaged, so the folders before it are kept" in site.archiver.log())
         self.assertTrue(first.exists())
-        site.nodes[1].resume()
+        (site.archive / ".backup").rmdir()
         until("the deletion", lambda: not any(folder.exists() for folder in (first, *later)))
         site.archiver.stop()
         self.assertEqual(list(site.keys(site.archive)), ["key"])

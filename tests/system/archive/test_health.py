@@ -31,6 +31,39 @@ class Health(ArchiveCase):
         site.await_health()
         self.assertEqual((site.metric("gaps_total"), len(site.folders())), (0, 1))
 
+    def test_a_directory_that_was_emptied_or_replaced_is_not_continued(self):
+        site = self.site
+        self.archive_puts(1)
+        other = site.archive.rename(site.directory / "other")
+        site.start_archiver(*QUICK)
+        site.await_health()
+        folder = site.folders()[0].rename(site.directory / site.folders()[0].name)
+        until("the verdict", lambda: "replaced or emptied" in site.get("health")[1])
+        folder.rename(site.archive / folder.name)
+        site.await_health()
+
+        site.archive.rename(site.directory / "own")
+        other.rename(site.archive)
+        folders = site.folders()
+        until("the verdict", lambda: "replaced or emptied" in site.get("health")[1])
+        time.sleep(1.2)  # in which it opens the directory again
+        self.assertEqual((site.metric("healthy"), site.folders()), (0, folders))
+
+    def test_a_full_volume_has_room_for_a_large_backup(self):
+        site = self.site
+        self.mount_volume("size=4m")
+        site.found(1)
+        (site.directory / "large").write_bytes(bytes(200000))
+        for key in "abcd":
+            site.put(key, "@large")
+        site.start_archiver(*QUICK)
+        site.await_health()
+        until("a full volume", lambda: site.put("a", "@large") and "almost full" in site.archiver.log())
+        site.archiver.stop()
+        site.start_archiver(*QUICK, "--keep", "1s", "--backup-every", "1s")
+        site.await_entry(site.put("newest"))
+        site.archiver.crash()
+
     def test_a_failing_backup_and_damage_to_the_older_folder_show(self):
         site = self.site
         site.found(1)

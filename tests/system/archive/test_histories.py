@@ -4,6 +4,7 @@
 import json
 import shutil
 import tarfile
+import time
 import unittest
 from pathlib import Path
 
@@ -70,12 +71,18 @@ class Histories(ArchiveCase):
     def test_it_refuses_a_cluster_that_was_formatted_alike(self):
         site = self.site
         site.found(1)
+        site.start_archiver(*QUICK, "--backup-every", "1s")
+        until("two backups", lambda: len(list(site.archive.glob("*/snapshot-*"))) >= 2)
+        site.archiver.stop()
         self.archive_key("first")
         folders = site.folders()
         self.replace_cluster("demo")
-        site.start_archiver(*QUICK)
+        site.start_archiver(*QUICK, "--keep", "1s", "--backup-every", "1s")
         until("the refusal", lambda: "give the archiver another directory" in site.get("health")[1])
         self.assertIn("give the archiver another directory", site.archiver.log())
+        time.sleep(1.5)  # in which the first folder would expire
+        site.archiver.crash()
+        site.start_archiver(*QUICK)
 
         site.nodes[1].stop()
         shutil.rmtree(site.directory / "n1")
@@ -134,6 +141,44 @@ class Histories(ArchiveCase):
         self.archive_key("later")
         add_files(site.archive, common)
         self.assertRegex(site.restore("new", common, code=1), 'ran at the same time: "demo" .* "clone"')
+
+    def test_an_archiver_that_is_moved_to_a_clone_is_not_healthy(self):
+        site = self.site
+        site.found(1)
+        site.ask("backup", "backup")
+        site.raftctl("restore", "n2", "--from", "backup", "--cluster", "clone", "--node", 1, "--members",
+                     member_list(1, 7100))
+        clone = ["--servers", member_list(1, 7100)[2:]]
+        site.start(2)
+        site.raftctl("list", *clone)
+        self.archive_key("later")
+        until("a later name", lambda: site.is_later_than(site.archive))
+        site.client = clone
+        site.start_archiver(*QUICK)
+        until("the verdict", lambda: "ran at the same time" in site.get("health")[1])
+
+    def test_a_return_outlasts_the_folders_of_0_10_0(self):
+        site = self.site
+        site.found(1)
+        self.archive_key("first")
+        own, site.archive = site.archive, site.directory / "second"
+        self.replace_cluster("other")
+        site.ask("backup", "backup2")
+        self.replace_cluster("undone", "--from", "backup2")  # no proof links it with the first
+        until("a later name", lambda: site.is_later_than(own))
+        self.archive_key("abandoned")
+        add_files(site.archive, own)
+        drop_salts(own)
+
+        site.archive = own
+        first = site.folders()[0]
+        site.nodes[1].stop()
+        shutil.rmtree(site.directory / "n1")
+        (site.directory / "before-other").rename(site.directory / "n1")
+        site.start_all()
+        self.archive_key("returned")
+        shutil.rmtree(first)
+        self.assertEqual(list(site.keys(own)), ["first", "returned"])
 
     def test_a_copy_survives_rollbacks_of_the_archivers_disk(self):
         site = self.site

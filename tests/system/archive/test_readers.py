@@ -40,10 +40,18 @@ class Readers(ArchiveCase):
 
     def test_log_reads_a_tar_file(self):
         site = self.site
-        self.archive_puts(2)
-        for path in site.archive, site.folders()[0]:
+        site.found(1)
+        site.start_archiver(*QUICK, "--backup-every", "1s")
+        until("two backups", lambda: site.put("key") and len(list(site.archive.glob("*/snapshot-*"))) >= 2)
+        site.await_entry(site.put("key1"))
+        self.assertEqual(site.archiver.stop(), 0)
+        for path in site.folders()[0], site.archive:
             run("tar", "-cf", site.directory / "packed.tar", "-C", path.parent, path.name)
-            self.assertIn("PUT key1", site.raftctl("log", "packed.tar"))
+            lines = [[line for line in site.raftctl("log", source).splitlines() if "PUT" in line]
+                     for source in (path, "packed.tar")]
+            self.assertEqual(lines[0], lines[1])
+            self.assertTrue(lines[0])
+        self.assertEqual(list(site.keys("packed.tar")), ["key", "key1"])
 
     def test_verify_outlasts_a_folder_that_expires(self):
         site = self.site

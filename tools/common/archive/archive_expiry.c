@@ -151,6 +151,21 @@ static bool expire_folder(struct sweep *sweep, size_t place)
     return true;
 }
 
+/* The keeping time was chosen for the cluster that the archiver follows, and its successors and predecessors. */
+static bool may_delete(const struct sweep *sweep)
+{
+    struct dgraft_why why;
+    bool is_admitted = false;
+    for (size_t i = 0; i < sweep->list.count; i++) {
+        is_admitted = is_admitted || strcmp(sweep->list.names[i].text, sweep->tip.admitted_in.text) == 0;
+    }
+    if (is_admitted && dgraft_stored_check_succession(sweep->archiver->options.root, &sweep->list, &why) != DGRAFT_OK) {
+        archiver_log(sweep->archiver, DGRAFT_LOG_WARNING, "deletes no folder: %s", why.text);
+        return false;
+    }
+    return is_admitted;
+}
+
 void archive_expire(struct archiver *archiver, struct archive_expiry *expiry)
 {
     const struct archiver_options *options = &archiver->options;
@@ -165,9 +180,10 @@ void archive_expire(struct archiver *archiver, struct archive_expiry *expiry)
         archiver_log(archiver, DGRAFT_LOG_ERROR, "cannot look for old folders: %s", why.text);
     }
 
+    const bool deletes = may_delete(&sweep);
     for (size_t i = 0; i < sweep.list.count; i++) {
         const struct stored_folder *folder = &sweep.list.items[i];
-        if (expire_folder(&sweep, i)) {
+        if (deletes && expire_folder(&sweep, i)) {
             continue;
         }
         if (expiry->oldest_ns == 0 && archive_folder_is_complete(&folder->files)) {

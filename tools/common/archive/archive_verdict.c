@@ -91,8 +91,8 @@ void archive_judge(struct archiver *archiver, struct archive_checks *checks)
 {
     const struct archive_tip tip = archiver_tip(archiver);
     const dgraft_time_ns began_ns = archiver_clock_ns(archiver);
-    const bool has_changed = tip.epoch != checks->epoch || tip.is_complete != checks->was_complete;
-    if (!tip.is_open || (!has_changed && began_ns < checks->judge_at_ns)) {
+    const bool has_changed = tip.epoch != checks->epoch || tip.based_run_ns != checks->based_run_ns;
+    if (tip.based_run_ns == 0 || (!has_changed && began_ns < checks->judge_at_ns)) {
         return;
     }
 
@@ -101,7 +101,7 @@ void archive_judge(struct archiver *archiver, struct archive_checks *checks)
     enum dgraft_status status =
         dgraft_stored_read_folders(archiver->options.system->fs, archiver->options.root, &folders, &verdict.why);
     checks->epoch = tip.epoch;
-    checks->was_complete = tip.is_complete;
+    checks->based_run_ns = tip.based_run_ns;
     checks->judge_at_ns = next_check_at(archiver, began_ns);
     if (status == DGRAFT_OK) {
         status = judge_folders(archiver, checks, &tip, &folders, &verdict.why);

@@ -120,10 +120,26 @@ static int fill_draft(struct dgraft_fs *fs, const char *folder, int file, const 
     return error < 0 ? error : fs->ops->sync_directory(fs, folder);
 }
 
+/* Returns whether the newest folder is complete, and the only one of its cluster. */
+static bool is_sole_folder(const struct archive_writer *writer)
+{
+    struct archive_list list = {.count = 0};
+    bool is_sole =
+        writer->newest.is_complete && dgraft_archive_list(writer->system->fs, writer->root, &list, NULL) == DGRAFT_OK;
+    for (size_t i = 0; i < list.count; i++) {
+        is_sole = is_sole && (list.names[i].fingerprint != writer->newest.name.fingerprint ||
+                              list.names[i].time_s >= writer->newest.name.time_s);
+    }
+    free(list.names);
+    return is_sole;
+}
+
+/* A sole folder leaves room for the next backup, without which it could never expire. */
 static enum dgraft_status check_room(const struct archive_writer *writer, uint64_t bytes, struct dgraft_why *why)
 {
-    if (bytes >
-        archive_room_bytes(writer->system->fs, writer->lock, writer->backup_bytes, archive_writer_reserve(writer))) {
+    const uint64_t room_bytes =
+        archive_room_bytes(writer->system->fs, writer->lock, writer->backup_bytes, archive_writer_reserve(writer));
+    if (bytes > room_bytes || (bytes + writer->backup_bytes > room_bytes && is_sole_folder(writer))) {
         return dgraft_why_set(why, DGRAFT_STATUS_FULL,
                               "the volume of %.300s is almost full, or out of inodes; free some%s", writer->root,
                               archive_writer_has_expired(writer) ? "" : ", or shorten --keep and --backup-every");
@@ -213,7 +229,7 @@ static enum dgraft_status draw_number(const struct archive_writer *writer, uint6
                : dgraft_why_set(why, DGRAFT_STATUS_IO, "the system gives no random numbers");
 }
 
-/* A cluster that has followed another one without a proof must still do so when the folders that show it have
+/* A cluster that 0.10.0 has archived beside another one must still need no proof when the folders that show it have
  * expired. */
 static enum dgraft_status choose_salt(const struct archive_writer *writer, struct archive_name *name,
                                       struct dgraft_why *why)
@@ -226,14 +242,14 @@ static enum dgraft_status choose_salt(const struct archive_writer *writer, struc
     for (size_t i = 0; i < list.count; i++) {
         const bool is_same = list.names[i].fingerprint == name->fingerprint;
         has_other = has_other || !is_same;
-        is_unproven = is_unproven || (is_same && has_other && archive_name_needs_no_proof(&list.names[i]));
+        is_unproven = is_unproven || (is_same && archive_name_needs_no_proof(&list.names[i]));
     }
     free(list.names);
     if (status != DGRAFT_OK || draw_number(writer, &number, why) != DGRAFT_OK) {
         return DGRAFT_STATUS_IO;
     }
 
-    name->salt = (uint32_t)(number % (UINT32_MAX / 2) + 1) * 2 + (is_unproven ? ARCHIVE_UNPROVEN : 0);
+    name->salt = (uint32_t)(number % (UINT32_MAX / 2) + 1) * 2 + (is_unproven && has_other ? ARCHIVE_UNPROVEN : 0);
     return DGRAFT_OK;
 }
 
@@ -269,6 +285,7 @@ enum dgraft_status archive_writer_begin(struct archive_writer *writer, uint64_t 
         folder.last.log_time_ns = begin.log_time_ns;
         writer->older = writer->newest.is_complete ? writer->newest : writer->older;
         writer->newest = folder;
+        writer->latest = name;
         writer->begun_s = name.time_s;
     }
     return status;
@@ -360,7 +377,8 @@ static enum dgraft_status resume_folders(struct archive_writer *writer, struct d
     struct archive_list list;
     enum dgraft_status status = dgraft_archive_list(system->fs, writer->root, &list, why);
     if (list.count > 0) {
-        writer->named_s = dgraft_max(writer->named_s, list.names[list.count - 1].time_s);
+        writer->latest = list.names[list.count - 1];
+        writer->named_s = dgraft_max(writer->named_s, writer->latest.time_s);
     }
     if (status == DGRAFT_OK) {
         status = resume_next(writer, &list, &writer->newest, why);
@@ -448,17 +466,27 @@ static bool holds_lock(const struct archive_writer *writer)
     if (writer->lock < 0 || (fs->ops->deleted != NULL && fs->ops->deleted(fs, writer->lock) > 0)) {
         return false;
     }
-    return measure_file(fs, writer->root, ARCHIVE_LOCK_FILE) != -ENOENT;
+
+    /* Another directory may have such a file, too, but that one is not locked. */
+    char path[ARCHIVE_PATH_BYTES];
+    const int file = fs->ops->open(fs, dgraft_archive_path(writer->root, ARCHIVE_LOCK_FILE, path), DGRAFT_FS_READ);
+    if (file < 0) {
+        return file != -ENOENT;
+    }
+    const bool is_free = fs->ops->locked != NULL && fs->ops->locked(fs, file) == 0;
+    (void)fs->ops->close(fs, file);
+    return !is_free;
 }
 
-/* A directory that has lost both its lock and its newest folder is another one, such as the mount point of its volume.
- * An archive that began there would look healthy, and lack the history. */
+/* A directory without the newest folder is another one, such as the mount point of its volume, unless it still has the
+ * lock and other folders. An archive that began there would look healthy, and lack the history. */
 static enum dgraft_status check_same_root(const struct archive_writer *writer, struct dgraft_why *why)
 {
+    struct dgraft_fs *fs = writer->system->fs;
     char path[ARCHIVE_PATH_BYTES];
     if (writer->written.time_s == 0 ||
-        measure_file(writer->system->fs, dgraft_archive_path(writer->root, writer->written.text, path),
-                     DGRAFT_STATE_FILE) >= 0) {
+        measure_file(fs, dgraft_archive_path(writer->root, writer->written.text, path), DGRAFT_STATE_FILE) != -ENOENT ||
+        (holds_lock(writer) && dgraft_archive_kind(fs, writer->root) == ARCHIVE_ROOT)) {
         return DGRAFT_OK;
     }
     return dgraft_why_set(why, DGRAFT_STATUS_GONE,
@@ -469,11 +497,10 @@ static enum dgraft_status check_same_root(const struct archive_writer *writer, s
 
 enum dgraft_status archive_writer_open(struct archive_writer *writer, struct dgraft_why *why)
 {
-    enum dgraft_status status = DGRAFT_OK;
+    enum dgraft_status status = check_same_root(writer, why);
     archive_writer_end_folders(writer);
     if (!holds_lock(writer)) {
         archive_writer_close(writer);
-        status = check_same_root(writer, why);
         status = status == DGRAFT_OK ? make_root(writer, why) : status;
     }
     if (status == DGRAFT_OK && writer->lock < 0) {

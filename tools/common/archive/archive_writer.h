@@ -33,6 +33,7 @@ struct archive_writer {
     struct open_folder newest;
     struct open_folder older;    /* open only while the newest is open, and not complete */
     uint64_t named_s;            /* the time in the newest name */
+    struct archive_name latest;  /* the newest folder that it has listed or begun; its time is 0 if none */
     struct archive_name written; /* the folder that this process has written to last; its time is 0 if none */
     uint64_t begun_s;       /* the time in the name of the folder that it has begun, while that awaits its backup */
     uint64_t backup_bytes;  /* of the newest backup */

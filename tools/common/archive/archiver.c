@@ -227,11 +227,13 @@ static bool admits_cluster(struct archiver *archiver)
     const struct stored_folder *stranger =
         dgraft_stored_find_stranger(&folders, archiver->fingerprint, identity->cluster);
     if (stranger != NULL) {
-        (void)dgraft_why_set(
-            &why, DGRAFT_STATUS_FOREIGN,
-            "cluster \"%s\" answers, but it is not the cluster \"%s\" that %.150s has, and nothing shows "
-            "that it was restored from that; correct --servers, or give the archiver another directory",
-            identity->cluster_name, stranger->files.last.identity.cluster_name, archiver->options.root);
+        (void)dgraft_why_set(&why, DGRAFT_STATUS_FOREIGN,
+                             "cluster \"%s\" (%016" PRIx64 ") answers, but %.100s has \"%s\" (%016" PRIx64
+                             "), and nothing shows that the one was restored from the other; correct --servers, or "
+                             "give the archiver another directory",
+                             identity->cluster_name, archiver->fingerprint, archiver->options.root,
+                             stranger->files.last.identity.cluster_name,
+                             folders.names[stranger - folders.items].fingerprint);
     }
     dgraft_stored_free_folders(&folders);
     if (is_read && stranger == NULL) {
@@ -256,6 +258,7 @@ static bool take_confirmation(struct archiver *archiver)
         return true;
     }
 
+    archiver->own_tip.admitted_in = archiver->writer.latest;
     if (open_folder_is_open(folder) && folder->name.fingerprint != archiver->fingerprint &&
         !end_at_gap(archiver, "another cluster answers now, as after a restore")) {
         return false;

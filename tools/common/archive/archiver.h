@@ -62,6 +62,8 @@ struct archive_tip {
     uint64_t based_run_ns; /* when the open folder that is complete began; 0: there is none */
     enum archive_reserve reserve;
     uint64_t opened_run_ns;
+    /* A folder of the directory in which the cluster was last admitted. No other directory is this archiver's. */
+    struct archive_name admitted_in;
     uint64_t in_use_from_s; /* folders with this time in their name, or a later one, may get pieces */
     uint64_t backup_bytes;
     uint64_t run_offset_ns; /* 0: the archive has not been opened yet */
@@ -220,7 +222,7 @@ void archive_expire(struct archiver *archiver, struct archive_expiry *expiry);
 /* What the judge keeps between its calls. It is all zero at first. */
 struct archive_checks {
     uint64_t epoch; /* these two are of the tip that it has judged */
-    bool was_complete;
+    uint64_t based_run_ns;
     dgraft_time_ns judge_at_ns;
     struct archive_name read; /* the folder that it has found intact */
     dgraft_time_ns read_at_ns;

@@ -142,8 +142,9 @@ void point_print(FILE *stream, struct dgraft_fs *fs, const struct dgraft_stored_
     char text[TIMES_BYTES];
     char name[4 * sizeof state->summary.identity.cluster_name];
     if (state->summary.term == DGRAFT_ARCHIVE_TERM) {
-        (void)fprintf(stream, "  old cluster    %s\n",
-                      cli_escape_text(state->summary.identity.cluster_name, name, sizeof name));
+        (void)fprintf(stream, "  old cluster    %s (%016" PRIx64 ")\n",
+                      cli_escape_text(state->summary.identity.cluster_name, name, sizeof name),
+                      state->summary.identity.cluster);
     }
     (void)fprintf(stream, "  last kept      entry %" PRIu64 ", %s\n", state->applied.index,
                   both_times(state->log_time_ns, text));

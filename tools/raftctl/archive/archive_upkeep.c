@@ -44,7 +44,7 @@ static bool fetch_to_file(struct upkeep *upkeep, const struct archive_tip *tip, 
     dgraft_client_close(backup.client);
     if (!is_fetched) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_IO, "%s",
-                             backup.lacks_room ? "it does not fit on the volume; free some space"
+                             backup.lacks_room ? "it does not fit; free some space, or enlarge the volume"
                                                : "it could not be fetched");
         return false;
     }
@@ -105,8 +105,9 @@ static void tend_backup(struct upkeep *upkeep, const struct archive_tip *tip)
 static void tend_old_folders(struct upkeep *upkeep, const struct archive_tip *tip)
 {
     struct archiver *archiver = &upkeep->service->archiver;
-    const bool has_changed =
-        tip->in_use_from_s != upkeep->expired.in_use_from_s || tip->is_complete != upkeep->expired.is_complete;
+    const bool has_changed = tip->in_use_from_s != upkeep->expired.in_use_from_s ||
+                             tip->is_complete != upkeep->expired.is_complete ||
+                             tip->admitted_in.time_s != upkeep->expired.admitted_in.time_s;
     if (tip->run_offset_ns == 0 || (!has_changed && archiver_clock_ns(archiver) < upkeep->expiry.next_at_ns)) {
         return;
     }

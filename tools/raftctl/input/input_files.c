@@ -140,7 +140,19 @@ static bool is_kept_by_node(const char *path, const char *root)
     return false;
 }
 
-/* Lists the directories in an archive that have a segment, and either `state` or another segment. */
+/* Returns the length of the path of the archive in whose folder a file is; 0 if it is in none, or that is not below
+ * `root`. */
+static size_t find_archive(const char *path, const char *root)
+{
+    char folder[ARCHIVE_PATH_BYTES];
+    struct archive_name name;
+    const char *slash = strrchr(dgraft_archive_parent(path, folder), '/');
+    const bool is_found = slash != NULL && strlen(folder) > strlen(root) && dgraft_archive_name_parse(slash + 1, &name);
+    return is_found ? (size_t)(slash - folder) : 0;
+}
+
+/* Lists the directories in an archive that have a segment, and either `state` or another segment. The folders of
+ * one of dgraft's archives are listed as one. */
 static bool list_nodes(struct input *input, const char *root)
 {
     size_t count;
@@ -151,8 +163,9 @@ static bool list_nodes(struct input *input, const char *root)
             is_kept_by_node(path, root)) {
             continue;
         }
-        const size_t length = (size_t)(strrchr(path, '/') - path);
-        bool node = false;
+        const size_t archive_length = find_archive(path, root);
+        const size_t length = archive_length != 0 ? archive_length : (size_t)(strrchr(path, '/') - path);
+        bool node = archive_length != 0;
         for (size_t k = 0; k < count && !node; k++) {
             const char *other = files[k].path;
             node =
@@ -185,7 +198,7 @@ static bool list_single_files(struct input *input, const char *root)
             const char *name = input_store_below(path, input->paths[k]);
             wanted = name == NULL || strchr(name, '/') != NULL;
         }
-        wanted = wanted && !is_kept_by_node(path, root) &&
+        wanted = wanted && !is_kept_by_node(path, root) && find_archive(path, root) == 0 &&
                  (dgraft_name_is_segment(strrchr(path, '/') + 1) || begins_with(path, "dgsn") ||
                   begins_with(path, "dglg") || begins_with(path, "dgst"));
         if (wanted && !list_path(input, path, strlen(path))) {

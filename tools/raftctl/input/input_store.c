@@ -1,6 +1,7 @@
 /* Holds unpacked files (input_store.h). */
 #include "input_store.h"
 
+#include "storage/archive/archive_files.h"
 #include "wire/posix/min_max.h"
 #include "wire/posix/write_all.h"
 
@@ -214,10 +215,31 @@ static bool lacks_path(const char *path)
     return is_in_archive(path) && access(path, F_OK) != 0;
 }
 
-/* Lists only files: the readers do not descend into directories. */
+/* Returns whether a file is the first one in its directory, whose path has this length with its slash. */
+static bool is_first_in_directory(size_t place, size_t length)
+{
+    for (size_t i = place; i-- > 0;) {
+        if (strncmp(store.files[i].path, store.files[place].path, length) == 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Writes the directory with which a relative path begins. Returns whether that is a folder of an archive. */
+static bool leads_into_folder(const char *path, struct archive_name *folder)
+{
+    char name[ARCHIVE_NAME_BYTES];
+    const size_t length = strcspn(path, "/");
+    (void)snprintf(name, sizeof name, "%.*s", (int)length, path);
+    return path[length] == '/' && length < sizeof name && dgraft_archive_name_parse(name, folder);
+}
+
+/* Lists only files, and the folders of an archive: the readers descend into no other directories. */
 static int list_files(struct dgraft_fs *fs, const char *path, int (*found)(void *context, const char *name),
                       void *context)
 {
+    struct archive_name folder;
     bool directory = false;
     int result = 0;
     for (size_t i = 0; i < store.count && result == 0; i++) {
@@ -225,6 +247,9 @@ static int list_files(struct dgraft_fs *fs, const char *path, int (*found)(void 
         directory = directory || name != NULL;
         if (name != NULL && strchr(name, '/') == NULL && find_file(store.files[i].path) == &store.files[i]) {
             result = found(context, name);
+        } else if (name != NULL && leads_into_folder(name, &folder) &&
+                   is_first_in_directory(i, strlen(path) + strlen(folder.text) + 2)) {
+            result = found(context, folder.text);
         }
     }
 

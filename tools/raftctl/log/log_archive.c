@@ -259,6 +259,25 @@ static void follow_folders(struct archive_show *show)
     }
 }
 
+static void report_no_match(const struct archive_show *show)
+{
+    const struct stored_folders *folders = &show->folders;
+    const struct stored_folder *newest = &folders->items[folders->count - 1];
+    size_t first = 0;
+    while (folders->items[first].history != newest->history) {
+        first++;
+    }
+
+    const dgraft_index begin = folders->items[first].begin.position.index;
+    if (begin >= newest->last.position.index) {
+        log_print_message(show->options, show->root, "no entry matches");
+    } else {
+        log_print_message(show->options, show->root,
+                          "no entry matches; the archive%s has entries %" PRIu64 " to %" PRIu64,
+                          first != 0 ? "'s newest history" : "", begin + 1, newest->last.position.index);
+    }
+}
+
 bool log_show_archive(const struct log_options *options, struct dgraft_fs *fs, const char *root)
 {
     struct archive_show show = {.options = options, .fs = fs, .root = root, .good = true};
@@ -274,9 +293,7 @@ bool log_show_archive(const struct log_options *options, struct dgraft_fs *fs, c
 
     const bool lists = options->mode == LOG_MODE_ENTRIES || options->mode == LOG_MODE_RAW;
     if (lists && show.matches == 0 && show.folders.count > 0) {
-        log_print_message(options, root, "no entry matches; the archive has entries %" PRIu64 " to %" PRIu64,
-                          show.folders.names[0].begin + 1,
-                          show.folders.items[show.folders.count - 1].last.position.index);
+        report_no_match(&show);
     }
     dgraft_stored_free_folders(&show.folders);
     return show.good;

@@ -41,8 +41,8 @@ static int check_room(struct sql_cluster *cluster, uint64_t change_bytes, uint64
     }
     if (error != 0) {
         return SQL_FAIL(why, SQLITE_FULL,
-                        "not committed: %s is too full for it and %u MiB more (%s): remove other files there, or "
-                        "enlarge the volume",
+                        "not committed: %s is too full for it and %u MiB more, or out of inodes (%s): remove "
+                        "other files there, or enlarge the volume",
                         cluster->machine.directory, (unsigned)(SQL_MARGIN_BYTES >> 20), sql_error_text(error));
     }
     return check_logs(cluster, change_bytes, why);
