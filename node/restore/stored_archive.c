@@ -49,6 +49,7 @@ enum dgraft_status dgraft_stored_read_folder(struct dgraft_fs *fs, const char *r
     if (dgraft_archive_read_piece(fs, dgraft_archive_path(folder->path, file, path), &piece, NULL) == DGRAFT_OK &&
         piece.sequence == ARCHIVE_FIRST_PIECE) {
         folder->begin = (struct dgraft_log_point){piece.mark.floor, piece.through_ns};
+        folder->began_run_ns = piece.run_ns;
         folder->last.log_time_ns = dgraft_max(folder->last.log_time_ns, piece.through_ns);
     }
     if (files->backup.index == 0) {

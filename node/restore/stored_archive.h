@@ -14,6 +14,7 @@ struct stored_folder {
     char path[ARCHIVE_PATH_BYTES];
     struct archive_folder files;
     struct dgraft_log_point begin; /* its log begins after this entry; all zero: unknown */
+    uint64_t began_run_ns;         /* `run_ns` of its first piece */
     struct dgraft_log_point first; /* its backup */
     struct dgraft_log_point last;  /* before its first hole */
     /* In a list: folders with the same number agree on every entry. Another cluster has another number, and so does one

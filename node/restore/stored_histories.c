@@ -7,6 +7,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+/* A smaller difference of two clocks cannot be told from a restart of the archiver. */
+#define LEAD_MIN_NS (60 * NS_PER_S)
+
 /* Only a piece shows a folder's cluster, and its period. */
 static bool has_piece(const struct stored_folders *folders, size_t place)
 {
@@ -49,16 +52,36 @@ static bool are_related(const struct stored_folders *folders, size_t one, size_t
            archive_name_needs_no_proof(&folders->names[dgraft_max_size(one, other)]);
 }
 
-/* Returns whether a folder goes on after a later one of another cluster has begun. A restored cluster's clock may be
- * behind, but not behind the last entry of its files. So for an idle folder, the archiver's clock must agree. */
+/* Returns the time of a folder's last piece by the archiver's clock, or less if the archiver was stopped in between. */
+static uint64_t ended_wall_ns(const struct stored_folders *folders, size_t place)
+{
+    const struct stored_folder *folder = &folders->items[place];
+    return folders->names[place].time_s * NS_PER_S +
+           dgraft_sub_or_zero(folder->files.last.run_ns, folder->began_run_ns);
+}
+
+/* Returns whether a cluster's clock was far ahead of that of one that was restored from it, perhaps for that reason. */
+static bool was_ahead(const struct stored_folders *folders, size_t older, size_t newer)
+{
+    return lineage_shows(identity_of(folders, newer)->cluster, identity_of(folders, older)->cluster) &&
+           folders->items[older].files.last.through_ns + ended_wall_ns(folders, newer) >=
+               folders->items[newer].files.last.through_ns + ended_wall_ns(folders, older) + LEAD_MIN_NS;
+}
+
+/* Returns whether a folder goes on after a later one of another cluster has begun. A restored cluster's clock may be a
+ * little behind, but not behind the last entry of its files. So for an idle folder, the archiver's clock must agree. */
 static bool overlap(const struct stored_folders *folders, size_t older, size_t newer)
 {
     const struct stored_folder *one = &folders->items[older];
     const uint64_t begins_ns = folders->items[newer].begin.log_time_ns;
-    const bool has_later_entry = begins_ns != 0 && one->last.log_time_ns > begins_ns;
-    const bool was_current =
-        one->files.last.through_ns > dgraft_max(begins_ns, folders->names[newer].time_s * NS_PER_S);
-    return !is_same_cluster(folders, older, newer) && (has_later_entry || was_current);
+    const uint64_t named_ns = folders->names[newer].time_s * NS_PER_S;
+    if (is_same_cluster(folders, older, newer) || begins_ns == 0) {
+        return false;
+    }
+
+    const bool overlaps =
+        one->last.log_time_ns > begins_ns || one->files.last.through_ns > dgraft_max(begins_ns, named_ns);
+    return overlaps && (!was_ahead(folders, older, newer) || ended_wall_ns(folders, older) > named_ns + NS_PER_S);
 }
 
 static enum dgraft_status refuse_pair(const char *root, const struct stored_folders *folders, size_t one, size_t other,

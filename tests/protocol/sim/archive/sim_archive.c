@@ -332,6 +332,26 @@ static bool is_current(struct sim_archive *archive, uint64_t since_ns)
     return fresh_ns > since_ns && fresh_ns + age_max_ns >= archive->world->now_ns;
 }
 
+/* The operator gives the archiver another directory. */
+static bool begin_other_archive(struct sim_archive *archive)
+{
+    struct sim_life_world *world = archive->world;
+    end_process(archive);
+    dgraft_sim_disk_close(archive->image);
+    dgraft_sim_disk_close(archive->abandoned);
+    archive->image = archive->abandoned = NULL;
+    archive->folder = archive->promised = (struct archive_name){.time_s = 0};
+    return mount_disk(archive, dgraft_sim_disk_open(sim_random_next(world->random), world->counts.of));
+}
+
+/* A restored cluster whose clock is behind goes on from the time of its files, and so seems to overlap the old one. The
+ * archiver allows for that only from a minute on, and these files are younger. */
+static bool seems_to_overlap(struct sim_archive *archive)
+{
+    return archive->world->plan.date_ns != 0 && archive->options.client != NULL &&
+           strstr(archive_health_of(&archive->archiver).why, "ran at the same time") != NULL;
+}
+
 static bool catches_up(struct sim_archive *archive)
 {
     struct sim_life_world *world = archive->world;
@@ -343,7 +363,7 @@ static bool catches_up(struct sim_archive *archive)
                                  "has no healthy archive, long after the faults: %.300s",
                                  archive->options.client != NULL ? archive_health_of(&archive->archiver).why : "");
         }
-        if (!sim_life_operate(world, POLL_NS)) {
+        if ((seems_to_overlap(archive) && !begin_other_archive(archive)) || !sim_life_operate(world, POLL_NS)) {
             return false;
         }
     }
@@ -405,19 +425,6 @@ static bool prepare_archive(struct sim_archive *archive, struct sim_life_world *
     return true;
 }
 
-/* Nothing shows where a program's state has come from, so the archiver refuses its cluster until it gets another
- * directory. */
-static bool begin_other_archive(struct sim_archive *archive)
-{
-    struct sim_life_world *world = archive->world;
-    end_process(archive);
-    dgraft_sim_disk_close(archive->image);
-    dgraft_sim_disk_close(archive->abandoned);
-    archive->image = archive->abandoned = NULL;
-    archive->folder = archive->promised = (struct archive_name){.time_s = 0};
-    return mount_disk(archive, dgraft_sim_disk_open(sim_random_next(world->random), world->counts.of));
-}
-
 static bool survives_restore(struct sim_archive *archive)
 {
     struct sim_life_world *world = archive->world;
@@ -430,6 +437,8 @@ static bool survives_restore(struct sim_archive *archive)
     if (world->size != size) {
         end_process(archive); /* the operator gives it the new addresses */
     }
+
+    /* Nothing shows where a program's state has come from, so the archiver refuses that cluster. */
     return (counts[SIM_COUNT_LIFE_FROM_STATE] == from_states || begin_other_archive(archive)) && catches_up(archive);
 }
 
