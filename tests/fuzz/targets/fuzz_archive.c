@@ -2,7 +2,8 @@
  *
  *   flags u8, entry u8, then patches {file u8, offset u16, size u8, bytes}     (little-endian)
  *
- * A size of 255 truncates the file there, 254 removes it, and 253 puts file number `offset` in its place. Flags: bit 0,
+ * A size of 255 truncates the file there, 254 removes it, 253 puts file number `offset` in its place, and 252
+ * copies a piece into the run with that id. Flags: bit 0,
  * the checksums of pieces are corrected afterwards; bit 1, the point is a time, in units of 16 ms; bits 2 to 7, the
  * length of a folder's name that the last bytes of the input spell. Entry 0 restores to the end.
  *
@@ -15,7 +16,7 @@
 
 #include <dgraft/stored_state.h>
 
-enum { FILES_MAX = 48, CUT = 255, REMOVED = 254, REPLACED = 253, FIX = 1, BY_TIME = 2 };
+enum { FILES_MAX = 48, CUT = 255, REMOVED = 254, REPLACED = 253, BRANCHED = 252, FIX = 1, BY_TIME = 2 };
 
 static struct memory_fs *intact;
 static char paths[FILES_MAX][MEMORY_PATH_BYTES];
@@ -60,6 +61,19 @@ static void put_file(struct memory_fs *memory, const char *path, const char *sou
     memory_fs_put(memory, dgraft_archive_parent(path, folder), path, bytes, size < most ? size : most);
 }
 
+static void copy_into_run(struct memory_fs *memory, const char *source, uint32_t id)
+{
+    char folder[ARCHIVE_PATH_BYTES];
+    char name[DGRAFT_SEGMENT_NAME_BYTES];
+    char path[ARCHIVE_PATH_BYTES];
+    const uint64_t sequence = dgraft_archive_piece_named(strrchr(source, '/') + 1).first;
+    const struct archive_runs runs = {.items = {{.first = sequence, .id = id}}, .count = 1};
+    if (sequence != 0) {
+        (void)dgraft_archive_piece_name(&runs, sequence, name);
+        put_file(memory, dgraft_archive_path(dgraft_archive_parent(source, folder), name, path), source, UINT64_MAX);
+    }
+}
+
 static void patch_file(struct memory_fs *memory, struct input *input, bool fixes)
 {
     const char *path = paths[input_byte(input) % path_count];
@@ -68,6 +82,10 @@ static void patch_file(struct memory_fs *memory, struct input *input, bool fixes
     const uint8_t length = input_byte(input);
     if (length == REMOVED) {
         (void)memory_fs_seam(memory)->ops->unlink(memory_fs_seam(memory), path);
+        return;
+    }
+    if (length == BRANCHED) {
+        copy_into_run(memory, path, (uint32_t)offset);
         return;
     }
     if (length >= REPLACED) {
