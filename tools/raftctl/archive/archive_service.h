@@ -21,7 +21,7 @@ struct archive_service {
 /* archive_upkeep.c: the thread that fetches backups and deletes old folders, and the judge's. They end with the
  * process. */
 void *archive_run_upkeep(void *service);
-void *archive_run_judge(void *service);
+void *archive_run_judge(void *context);
 
 /* archive_health.c */
 struct http_answer archive_answer_http(void *service, enum http_resource resource);

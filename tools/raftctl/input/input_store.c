@@ -232,7 +232,7 @@ static bool leads_into_folder(const char *path, struct archive_name *folder)
     char name[ARCHIVE_NAME_BYTES];
     const size_t length = strcspn(path, "/");
     (void)snprintf(name, sizeof name, "%.*s", (int)length, path);
-    return path[length] == '/' && length < sizeof name && dgraft_archive_name_parse(name, folder);
+    return length < sizeof name && path[length] == '/' && dgraft_archive_name_parse(name, folder);
 }
 
 /* Lists only files, and the folders of an archive: the readers descend into no other directories. */
