@@ -7,7 +7,7 @@ import time
 import unittest
 
 from archive_rig import QUICK, ArchiveCase
-from harness import run, small_disk, until, use_own_mounts
+from harness import PATIENCE, run, small_disk, until, use_own_mounts
 
 
 class Health(ArchiveCase):
@@ -48,6 +48,18 @@ class Health(ArchiveCase):
         until("the verdict", lambda: "replaced or emptied" in site.get("health")[1])
         time.sleep(1.2)  # in which it opens the directory again
         self.assertEqual((site.metric("healthy"), site.folders()), (0, folders))
+
+    def test_it_stops_if_another_archiver_has_taken_a_copy_of_its_directory(self):
+        site = self.site
+        site.found(1)
+        site.start_archiver(*QUICK)
+        site.await_health()
+        first = site.archiver
+        first.pause()
+        shutil.copytree(site.archive.rename(site.directory / "old"), site.archive)
+        site.start_archiver(*QUICK)
+        first.resume()
+        self.assertEqual(first.wait(PATIENCE), 1)
 
     def test_a_full_volume_has_room_for_a_large_backup(self):
         site = self.site

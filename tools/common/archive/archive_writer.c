@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 /* A member needs room for its log, and for two snapshots. The archive leaves that, or a part of a small volume. */
 #define MEMBER_LOG_BYTES (UINT64_C(256) << 20)
@@ -120,16 +121,13 @@ static int fill_draft(struct dgraft_fs *fs, const char *folder, int file, const 
     return error < 0 ? error : fs->ops->sync_directory(fs, folder);
 }
 
-/* Returns whether the newest folder is complete, and the only one of its cluster. */
+/* Returns whether the newest folder is complete, and the only one. */
 static bool is_sole_folder(const struct archive_writer *writer)
 {
     struct archive_list list = {.count = 0};
-    bool is_sole =
-        writer->newest.is_complete && dgraft_archive_list(writer->system->fs, writer->root, &list, NULL) == DGRAFT_OK;
-    for (size_t i = 0; i < list.count; i++) {
-        is_sole = is_sole && (list.names[i].fingerprint != writer->newest.name.fingerprint ||
-                              list.names[i].time_s >= writer->newest.name.time_s);
-    }
+    const bool is_sole = writer->newest.is_complete &&
+                         dgraft_archive_list(writer->system->fs, writer->root, &list, NULL) == DGRAFT_OK &&
+                         list.count == 1;
     free(list.names);
     return is_sole;
 }
@@ -141,7 +139,9 @@ static enum dgraft_status check_room(const struct archive_writer *writer, uint64
         archive_room_bytes(writer->system->fs, writer->lock, writer->backup_bytes, archive_writer_reserve(writer));
     if (bytes > room_bytes || (bytes + writer->backup_bytes > room_bytes && is_sole_folder(writer))) {
         return dgraft_why_set(why, DGRAFT_STATUS_FULL,
-                              "the volume of %.300s is almost full, or out of inodes; free some%s", writer->root,
+                              "the volume of %.300s is almost full, or out of inodes; free some, as by moving an "
+                              "earlier cluster's folders away%s",
+                              writer->root,
                               archive_writer_has_expired(writer) ? "" : ", or shorten --keep and --backup-every");
     }
     return DGRAFT_OK;
@@ -459,6 +459,14 @@ static enum dgraft_status lock_root(struct archive_writer *writer, struct dgraft
     return DGRAFT_OK;
 }
 
+/* Only the system's own files can be told apart. */
+static bool is_same_file(struct dgraft_fs *fs, int one, int other)
+{
+    struct stat facts[2];
+    return fs != dgraft_fs_posix() || fstat(one, &facts[0]) != 0 || fstat(other, &facts[1]) != 0 ||
+           (facts[0].st_dev == facts[1].st_dev && facts[0].st_ino == facts[1].st_ino);
+}
+
 /* The lock stays through failures, so that a second archiver cannot take over between two tries. */
 static bool holds_lock(const struct archive_writer *writer)
 {
@@ -467,15 +475,15 @@ static bool holds_lock(const struct archive_writer *writer)
         return false;
     }
 
-    /* Another directory may have such a file, too, but that one is not locked. */
+    /* Another directory may have such a file, too. */
     char path[ARCHIVE_PATH_BYTES];
     const int file = fs->ops->open(fs, dgraft_archive_path(writer->root, ARCHIVE_LOCK_FILE, path), DGRAFT_FS_READ);
     if (file < 0) {
         return file != -ENOENT;
     }
-    const bool is_free = fs->ops->locked != NULL && fs->ops->locked(fs, file) == 0;
+    const bool is_own = is_same_file(fs, file, writer->lock);
     (void)fs->ops->close(fs, file);
-    return !is_free;
+    return is_own;
 }
 
 /* A directory without the newest folder is another one, such as the mount point of its volume, unless it still has the

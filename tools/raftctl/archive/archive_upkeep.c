@@ -44,7 +44,8 @@ static bool fetch_to_file(struct upkeep *upkeep, const struct archive_tip *tip, 
     dgraft_client_close(backup.client);
     if (!is_fetched) {
         (void)dgraft_why_set(why, DGRAFT_STATUS_IO, "%s",
-                             backup.lacks_room ? "it does not fit; free some space, or enlarge the volume"
+                             backup.lacks_room ? "it does not fit; free some space, as by moving an earlier cluster's "
+                                                 "folders away, or enlarge the volume"
                                                : "it could not be fetched");
         return false;
     }
