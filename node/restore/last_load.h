@@ -11,6 +11,7 @@
 struct last_load {
     const void *context; /* of the machine that was filled; only compared */
     uint64_t origin;
+    uint64_t cluster; /* its number */
     struct dgraft_log_point end;
     uint64_t fingerprint; /* 0: unknown, or the load failed */
     uint64_t digest;      /* as it was saved; 0: none was, or the state has changed since */

@@ -1,5 +1,8 @@
-/* The number of a restored cluster shows which cluster it was restored from: its highest bits are a hash of that
- * cluster's number. Every member has the number, and so does every file, so the proof needs no format of its own. */
+/* A restore records which cluster its files are of, in the highest bits of numbers that it chooses anyway: they are a
+ * hash of that cluster's number. So the proof needs no format of its own.
+ *
+ * Each initial member's disk id has it. So does the new cluster's number, which also reaches members that join later,
+ * unless the restore has a skip of its own: every release must derive the same number from those arguments. */
 #ifndef DGRAFT_NODE_LINEAGE_H
 #define DGRAFT_NODE_LINEAGE_H
 
@@ -8,10 +11,10 @@
 
 #define LINEAGE_BITS (~UINT64_C(0) << 40)
 
-/* Returns a hash with the lineage of an origin from which it was derived. */
-static inline uint64_t lineage_keep(uint64_t hash, uint64_t origin)
+/* Returns a number with the lineage that another one has. */
+static inline uint64_t lineage_keep(uint64_t number, uint64_t other)
 {
-    return (origin & LINEAGE_BITS) | (hash & ~LINEAGE_BITS);
+    return (other & LINEAGE_BITS) | (number & ~LINEAGE_BITS);
 }
 
 /* Returns the lineage of the clusters that are restored from this one. */
@@ -22,9 +25,17 @@ static inline uint64_t lineage_of(uint64_t cluster)
     return dgraft_snapshot_digest(bytes, sizeof bytes) & LINEAGE_BITS;
 }
 
-static inline bool lineage_shows(uint64_t cluster, uint64_t source)
+/* Returns a number that shows this source; with a source of 0, the same number. */
+static inline uint64_t lineage_add(uint64_t number, uint64_t source)
 {
-    return (cluster & LINEAGE_BITS) == lineage_of(source);
+    return source != 0 ? lineage_keep(number, lineage_of(source)) : number;
+}
+
+/* Returns whether the cluster of a member or of an archive's folder was restored from that one. */
+static inline bool lineage_shows(const struct dgraft_identity *identity, const struct dgraft_identity *source)
+{
+    const uint64_t lineage = lineage_of(source->cluster);
+    return (identity->cluster & LINEAGE_BITS) == lineage || (identity->store & LINEAGE_BITS) == lineage;
 }
 
 #endif

@@ -96,7 +96,7 @@ static uint64_t cluster_number(const char *cluster, const struct dgraft_members 
     const uint64_t number = dgraft_cluster_id(cluster, members);
     dgraft_put_u64(numbers, number);
     dgraft_put_u64(numbers + 8, origin);
-    return origin == 0 ? number : lineage_keep(dgraft_snapshot_digest(numbers, sizeof numbers) | 1, origin);
+    return origin == 0 ? number : dgraft_snapshot_digest(numbers, sizeof numbers) | 1;
 }
 
 enum dgraft_status dgraft_node_format(const char *directory, const char *cluster, dgraft_node_id id,
@@ -104,11 +104,12 @@ enum dgraft_status dgraft_node_format(const char *directory, const char *cluster
 {
     struct dgraft_members members;
     return dgraft_format_initial_member(&(struct format_target){dgraft_system_posix(), directory, cluster, id},
-                                        members_text, 0, &members, why);
+                                        members_text, (struct format_origin){.origin = 0}, &members, why);
 }
 
 enum dgraft_status dgraft_format_initial_member(const struct format_target *target, const char *members_text,
-                                                uint64_t origin, struct dgraft_members *members, struct dgraft_why *why)
+                                                struct format_origin from, struct dgraft_members *members,
+                                                struct dgraft_why *why)
 {
     const char *cluster = target->cluster;
     const dgraft_node_id id = target->id;
@@ -134,7 +135,8 @@ enum dgraft_status dgraft_format_initial_member(const struct format_target *targ
         return status;
     }
 
-    identity.cluster = cluster_number(cluster, members, origin);
+    identity.store = lineage_add(identity.store, from.source);
+    identity.cluster = lineage_add(cluster_number(cluster, members, from.origin), from.marks_cluster ? from.source : 0);
     memcpy(identity.cluster_name, cluster, strlen(cluster));
     if (members->count == 1) {
         members->items[0].store = identity.store; /* there is no other node that could record it */

@@ -41,6 +41,7 @@ struct restore_start {
     struct dgraft_position position; /* the last index that it inherits, and its first term */
     dgraft_index now;                /* the index of its clock's time; 0: the clock is not set */
     dgraft_index written;            /* the same for the log time of the files */
+    uint64_t source;                 /* the old cluster's number, which the caller adds; 0: unknown */
     bool may_be_ahead;               /* of other voters, which read their own clocks */
     bool awaits_voters;              /* it is a learner, and leaves the skipping to them */
 };

@@ -51,7 +51,7 @@ dgraft_stored_check_succession(const char *root, const struct stored_folders *fo
 /* Returns NULL if an archive is empty, has this cluster, or has one from which it was restored. Otherwise returns its
  * newest folder. */
 const struct stored_folder *dgraft_stored_find_stranger(const struct stored_folders *folders, uint64_t fingerprint,
-                                                        uint64_t cluster);
+                                                        const struct dgraft_identity *identity);
 
 /* If the source's `path` is an archive, replaces it by `path`, to which it writes the folder that has the wanted
  * point. Returns OK for any other source, or as dgraft_stored_choose_among. */

@@ -27,14 +27,14 @@ static bool is_same_cluster(const struct stored_folders *folders, size_t one, si
 }
 
 const struct stored_folder *dgraft_stored_find_stranger(const struct stored_folders *folders, uint64_t fingerprint,
-                                                        uint64_t cluster)
+                                                        const struct dgraft_identity *identity)
 {
     const struct stored_folder *newest = NULL;
     for (size_t i = 0; i < folders->count; i++) {
         if (!has_piece(folders, i)) {
             continue;
         }
-        if (folders->names[i].fingerprint == fingerprint || lineage_shows(cluster, identity_of(folders, i)->cluster)) {
+        if (folders->names[i].fingerprint == fingerprint || lineage_shows(identity, identity_of(folders, i))) {
             return NULL;
         }
         newest = &folders->items[i];
@@ -45,10 +45,9 @@ const struct stored_folder *dgraft_stored_find_stranger(const struct stored_fold
 /* A restore may have gone either way: an operator can return to the old cluster, whose early folders then expire. */
 static bool are_related(const struct stored_folders *folders, size_t one, size_t other)
 {
-    const uint64_t cluster = identity_of(folders, one)->cluster;
-    const uint64_t other_cluster = identity_of(folders, other)->cluster;
-    return is_same_cluster(folders, one, other) || lineage_shows(cluster, other_cluster) ||
-           lineage_shows(other_cluster, cluster) ||
+    return is_same_cluster(folders, one, other) ||
+           lineage_shows(identity_of(folders, one), identity_of(folders, other)) ||
+           lineage_shows(identity_of(folders, other), identity_of(folders, one)) ||
            archive_name_needs_no_proof(&folders->names[dgraft_max_size(one, other)]);
 }
 
@@ -63,7 +62,7 @@ static uint64_t ended_wall_ns(const struct stored_folders *folders, size_t place
 /* Returns whether a cluster's clock was far ahead of that of one that was restored from it, perhaps for that reason. */
 static bool was_ahead(const struct stored_folders *folders, size_t older, size_t newer)
 {
-    return lineage_shows(identity_of(folders, newer)->cluster, identity_of(folders, older)->cluster) &&
+    return lineage_shows(identity_of(folders, newer), identity_of(folders, older)) &&
            folders->items[older].files.last.through_ns + ended_wall_ns(folders, newer) >=
                folders->items[newer].files.last.through_ns + ended_wall_ns(folders, older) + LEAD_MIN_NS;
 }

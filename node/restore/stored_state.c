@@ -7,7 +7,6 @@
 #include <dgraft/stored_state.h>
 
 #include "last_load.h"
-#include "lineage.h"
 #include "node/directory/marker_files.h"
 #include "node/state/machine_stream.h"
 #include "stored_archive.h"
@@ -327,7 +326,7 @@ uint64_t dgraft_restore_origin(const struct dgraft_inspect_summary *summary, con
     for (size_t i = 0; i < 3; i++) {
         dgraft_put_u64(bytes + 8 * i, numbers[i]);
     }
-    return lineage_keep(dgraft_snapshot_digest(bytes, sizeof bytes) | 1, lineage_of(summary->identity.cluster));
+    return dgraft_snapshot_digest(bytes, sizeof bytes) | 1;
 }
 
 static enum dgraft_status load_directory(struct stored *stored, struct dgraft_why *why)
@@ -396,6 +395,7 @@ enum dgraft_status dgraft_stored_state_observe(struct dgraft_fs *fs, const struc
     if (status == DGRAFT_OK && machine != NULL) {
         last_load = (struct last_load){.context = machine->context,
                                        .origin = dgraft_restore_origin(&state->summary, &state->applied),
+                                       .cluster = state->summary.identity.cluster,
                                        .end = state->end,
                                        .fingerprint = dgraft_restore_fingerprint(fs, source->path, state),
                                        .digest = stored.changed ? 0 : state->saved_digest,

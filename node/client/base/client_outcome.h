@@ -50,6 +50,7 @@ struct client_outcome {
     size_t answer_bytes;
     struct dgraft_buffer *buffer; /* a reference that belongs to the request's owner: dgraft_client_clear releases it */
     uint64_t index;               /* DONE: of the entry that did it; 0: none. NOT_DONE: as in the server's refusal */
+    uint64_t disk_id;             /* DONE: of the node that did it; 0: unknown */
     uint32_t leader;              /* from the answer; 0: unknown */
     uint32_t node;                /* DONE: the node that did it; 0: unknown */
     bool foreign;                 /* not DONE: a server has answered it for another cluster */

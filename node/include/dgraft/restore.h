@@ -89,8 +89,7 @@ DGRAFT_MUST_USE bool dgraft_restore_is_complete_to(struct dgraft_fs *fs, const s
                                                    const struct dgraft_stored_state *state, struct dgraft_why *why);
 
 /* Returns the `origin` for struct dgraft_restore of a state that dgraft_stored_state_load or _load_to loaded. The
- * result is the same for all files of one cluster from which the same entries were applied. It also lets the archiver
- * of that cluster recognize the new one. */
+ * result is the same for all files of one cluster from which the same entries were applied. */
 uint64_t dgraft_restore_origin(const struct dgraft_inspect_summary *summary, const struct dgraft_position *applied);
 
 /* Makes the directory of an initial member whose log begins after a snapshot of the machine's state. The new cluster

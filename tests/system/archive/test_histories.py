@@ -68,6 +68,20 @@ class Histories(ArchiveCase):
         shutil.rmtree(site.folders()[0])  # as when it expires
         self.assertEqual(list(site.keys(site.archive)), ["first", "returned"])
 
+    def test_it_follows_a_restore_with_a_skip(self):
+        site = self.site
+        site.found(1)
+        self.archive_key("first")
+        site.ask("backup", "backup")
+        self.replace_cluster("undone", "--from", "backup", "--skip", 0)
+        site.start_archiver(*QUICK, "--backup-every", "1s")
+        until("its second backup", lambda: len(list(site.archive.glob("*/snapshot-*"))) >= 3)
+        site.await_entry(site.put("later"))
+        until("the newest backup", lambda: any(site.folders()[-1].glob("snapshot-*")))
+        self.assertEqual(site.archiver.stop(), 0)
+        shutil.rmtree(site.folders()[1])
+        self.assertEqual(list(site.keys(site.archive)), ["first", "later"])
+
     def test_it_refuses_a_cluster_that_was_formatted_alike(self):
         site = self.site
         site.found(1)

@@ -2,6 +2,7 @@
 #include "archive_writer.h"
 
 #include "node/directory/marker_files.h"
+#include "node/restore/lineage.h"
 #include "node/state/file_write.h"
 #include "storage/names/file_names.h"
 #include "storage/room/space_rules.h"
@@ -262,11 +263,12 @@ enum dgraft_status archive_writer_begin(struct archive_writer *writer, uint64_t 
     if (check_room(writer, FOLDER_BYTES, why) != DGRAFT_OK) {
         return DGRAFT_STATUS_FULL;
     }
+    uint64_t disk_id = 0;
     struct archive_name name = {.fingerprint = fingerprint, .begin = begin.position.index};
-    if (draw_number(writer, &identity.store, why) != DGRAFT_OK || choose_salt(writer, &name, why) != DGRAFT_OK) {
+    if (draw_number(writer, &disk_id, why) != DGRAFT_OK || choose_salt(writer, &name, why) != DGRAFT_OK) {
         return DGRAFT_STATUS_IO;
     }
-    identity.store |= 1;
+    identity.store = lineage_keep(disk_id | 1, identity.store);
 
     /* Names order the folders, also if the clock has been set back. */
     writer->named_s = dgraft_max(system->wall_ns(system->context) / NS_PER_S, writer->named_s + 1);

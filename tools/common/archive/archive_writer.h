@@ -48,7 +48,8 @@ struct archive_writer {
 DGRAFT_MUST_USE enum dgraft_status archive_writer_open(struct archive_writer *writer, struct dgraft_why *why);
 void archive_writer_close(struct archive_writer *writer);
 
-/* Begins a folder after this entry. The newest one, if it is complete, becomes the older one. That must end there. */
+/* Begins a folder after this entry. The newest one, if it is complete, becomes the older one. That must end there. The
+ * folder draws its disk id, but keeps the lineage of the one in `identity`. */
 DGRAFT_MUST_USE enum dgraft_status archive_writer_begin(struct archive_writer *writer, uint64_t fingerprint,
                                                         struct dgraft_identity identity, const char *program,
                                                         struct dgraft_log_point begin, struct dgraft_why *why);

@@ -189,8 +189,10 @@ static bool begin_folder(struct archiver *archiver, struct dgraft_log_point begi
 {
     struct archive_writer *writer = &archiver->writer;
     struct dgraft_why why;
-    if (archive_writer_begin(writer, archiver->fingerprint, archiver->present.identity, archiver->present.program,
-                             begin, &why) != DGRAFT_OK) {
+    struct dgraft_identity identity = archiver->present.identity;
+    identity.store = archiver->lineage;
+    if (archive_writer_begin(writer, archiver->fingerprint, identity, archiver->present.program, begin, &why) !=
+        DGRAFT_OK) {
         return fail_writing(archiver, &why);
     }
 
@@ -208,12 +210,28 @@ static bool is_set_back(const struct archiver *archiver)
            (archiver->newest.index == cursor.position.index && archiver->present.log_time_ns != cursor.log_time_ns);
 }
 
+/* A cluster's first folder takes it from the leader's disk id, and hands it on, because a later leader may lack it. */
+static uint64_t find_lineage(const struct archiver *archiver, const struct stored_folders *folders)
+{
+    for (size_t i = folders->count; i-- > 0;) {
+        if (folders->names[i].fingerprint == archiver->fingerprint && folders->items[i].files.last.sequence != 0) {
+            return folders->items[i].files.last.identity.store;
+        }
+    }
+    return archiver->present.identity.store;
+}
+
 /* Returns whether the archive may follow the cluster that has answered. Otherwise `problem` says why not. */
 static bool admits_cluster(struct archiver *archiver)
 {
     const struct open_folder *newest = &archiver->writer.newest;
     const struct dgraft_identity *identity = &archiver->present.identity;
-    if (archiver->fingerprint == archiver->admitted || archiver->fingerprint == newest->name.fingerprint) {
+    if (archiver->fingerprint == archiver->admitted) {
+        return true;
+    }
+    if (open_folder_is_open(newest) && archiver->fingerprint == newest->name.fingerprint) {
+        archiver->admitted = archiver->fingerprint;
+        archiver->lineage = newest->last.identity.store;
         return true;
     }
     if (archiver->own_tip.is_refusing && archiver->now_ns < archiver->admit_at_ns) {
@@ -224,8 +242,7 @@ static bool admits_cluster(struct archiver *archiver)
     struct dgraft_why why;
     const bool is_read =
         dgraft_stored_read_folders(archiver->options.system->fs, archiver->options.root, &folders, &why) == DGRAFT_OK;
-    const struct stored_folder *stranger =
-        dgraft_stored_find_stranger(&folders, archiver->fingerprint, identity->cluster);
+    const struct stored_folder *stranger = dgraft_stored_find_stranger(&folders, archiver->fingerprint, identity);
     if (stranger != NULL) {
         (void)dgraft_why_set(&why, DGRAFT_STATUS_FOREIGN,
                              "cluster \"%s\" (%016" PRIx64 ") answers, but %.100s has \"%s\" (%016" PRIx64
@@ -235,9 +252,11 @@ static bool admits_cluster(struct archiver *archiver)
                              stranger->files.last.identity.cluster_name,
                              folders.names[stranger - folders.items].fingerprint);
     }
+    const uint64_t lineage = find_lineage(archiver, &folders);
     dgraft_stored_free_folders(&folders);
     if (is_read && stranger == NULL) {
         archiver->admitted = archiver->fingerprint;
+        archiver->lineage = lineage;
         return true;
     }
 

@@ -124,6 +124,7 @@ struct archiver {
     struct archiver_records records;
 
     uint64_t admitted;          /* the fingerprint of a cluster that the archive may follow; 0: none is known */
+    uint64_t lineage;           /* a disk id that shows what that one was restored from (lineage.h) */
     dgraft_time_ns admit_at_ns; /* when to look again at one that was refused */
     uint64_t fingerprint;       /* these two are from the newest confirmation */
     struct feed_present present;

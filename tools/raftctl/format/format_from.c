@@ -2,7 +2,6 @@
 #include "format_from.h"
 
 #include "format_damaged.h"
-#include "node/restore/lineage.h"
 #include "node/restore/restore_finish.h"
 #include "storage/names/file_names.h"
 #include "tools/common/cli/cli_escape.h"
@@ -126,8 +125,7 @@ static enum dgraft_status read_once(const struct format_from *what, struct kv **
         print_remedy(what, damaged && !what->accept_loss, summary.damages != 0, why);
     }
 
-    *origin = dgraft_restore_origin(&summary, &applied);
-    *origin = lineage_keep(mix_missing(*origin, &result->damaged), *origin);
+    *origin = mix_missing(dgraft_restore_origin(&summary, &applied), &result->damaged);
     result->state.applied = applied;
     if (status == DGRAFT_OK) {
         result->state.summary = summary;
@@ -185,6 +183,7 @@ static enum dgraft_status make(const struct format_from *what, struct kv *kv, ui
     result->keys = stats.keys;
     result->bytes = stats.bytes;
     result->start = dgraft_restore_start(dgraft_system_posix(), &restore, result->state.end.position);
+    result->start.source = result->state.summary.identity.cluster;
     return dgraft_restore_on(dgraft_system_posix(), &restore, &result->start, why);
 }
 

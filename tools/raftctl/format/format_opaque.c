@@ -84,6 +84,7 @@ static enum dgraft_status make_directory(const struct format_from *what, struct 
                                      .skip = what->skip};
 
     log->start = dgraft_restore_start(dgraft_system_posix(), &restore, state->end.position);
+    log->start.source = state->summary.identity.cluster;
     if (state->summary.snapshot.index == 0 && !spool->has_state) {
         log->start.position.term = term_without_clock(restore, state->applied.index);
     }

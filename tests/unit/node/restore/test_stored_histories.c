@@ -14,7 +14,7 @@ static struct stored_folders folders = {.items = items, .names = names};
 
 static uint64_t restored_from(uint64_t cluster, uint64_t number)
 {
-    return lineage_keep(number, lineage_of(cluster));
+    return lineage_add(number, cluster);
 }
 
 /* Adds a folder of an hour. It begins at these seconds, by the archiver's clock and by the cluster's. */
@@ -57,12 +57,19 @@ Test(histories, a_clock_that_was_ahead_excuses_no_overlap)
     cr_assert_not(is_succession());
 }
 
+static bool is_followed(uint64_t fingerprint, uint64_t cluster, uint64_t disk_id)
+{
+    const struct dgraft_identity identity = {.cluster = cluster, .store = disk_id};
+    return dgraft_stored_find_stranger(&folders, fingerprint, &identity) == NULL;
+}
+
 Test(histories, only_the_archives_clusters_and_their_children_are_followed)
 {
-    cr_assert_null(dgraft_stored_find_stranger(&folders, 7, 7));
+    cr_assert(is_followed(7, 7, 7));
     add_folder(FIRST, 10 * HOUR, 10 * HOUR);
-    cr_assert_null(dgraft_stored_find_stranger(&folders, FIRST, FIRST));
-    cr_assert_null(dgraft_stored_find_stranger(&folders, 7, restored_from(FIRST, 1)));
-    cr_assert_not_null(dgraft_stored_find_stranger(&folders, 7, FIRST));
-    cr_assert_not_null(dgraft_stored_find_stranger(&folders, 7, restored_from(restored_from(FIRST, 1), 1)));
+    cr_assert(is_followed(FIRST, FIRST, 7));
+    cr_assert(is_followed(7, restored_from(FIRST, 1), 7));
+    cr_assert(is_followed(7, 7, restored_from(FIRST, 1)));
+    cr_assert_not(is_followed(7, FIRST, 7));
+    cr_assert_not(is_followed(7, restored_from(restored_from(FIRST, 1), 1), 7));
 }
