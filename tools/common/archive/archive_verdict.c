@@ -8,7 +8,7 @@
 
 #include <inttypes.h>
 
-/* Each of the two checks takes one part in so many of the time, and pauses at least this long. */
+/* Each of the two checks takes at most 1 / CHECK_SHARE of the time, and pauses for at least PAUSE_MIN_NS. */
 #define CHECK_SHARE  200u
 #define PAUSE_MIN_NS NS_PER_S
 

@@ -37,7 +37,7 @@ struct archive_writer {
     struct archive_name written; /* the folder that this process has written to last; its time is 0 if none */
     uint64_t begun_s;       /* the time in the name of the folder that it has begun, while that awaits its backup */
     uint64_t backup_bytes;  /* of the newest backup */
-    uint64_t grown_run_ns;  /* when a complete folder last got a piece; 0: there is none */
+    uint64_t grown_run_ns;  /* when a complete folder last got a piece, or 0 without one */
     uint64_t opened_run_ns; /* when this process first opened the archive */
     uint64_t run_offset_ns; /* what the archive's clock adds to the system's; 0: not known yet */
 };
@@ -79,7 +79,7 @@ static inline bool open_folder_is_open(const struct open_folder *folder)
     return folder->last.sequence != 0;
 }
 
-/* Returns whether the newest folder has taken so many runs or pieces that another should follow. */
+/* Returns whether the newest folder is near its limit of runs or pieces. */
 bool archive_writer_is_worn(const struct archive_writer *writer);
 
 /* Returns whether no complete folder has grown for the keeping time, so that a new one would replace it. */

@@ -59,7 +59,7 @@ struct archive_tip {
     bool is_complete;
     bool awaits_backup;    /* it is open, and may get one */
     uint64_t epoch;        /* rises when the folders are opened or ended, so that earlier verdicts do not count */
-    uint64_t based_run_ns; /* when the open folder that is complete began; 0: there is none */
+    uint64_t based_run_ns; /* when the open folder with a backup began, or 0 without one */
     enum archive_reserve reserve;
     uint64_t opened_run_ns;
     /* A folder of the directory in which the cluster was last admitted. No other directory is this archiver's. */

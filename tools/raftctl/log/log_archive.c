@@ -11,7 +11,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* --last reads so many of a folder's last pieces, and so many times more while those are not enough. */
+/* --last begins with a folder's last TAIL_PIECES, and multiplies that number until they are enough. */
 #define TAIL_PIECES 16u
 #define TAIL_GROWTH 8u
 

@@ -165,7 +165,7 @@ static bool put_file(struct dgraft_fs *fs, const char *path, const uint8_t *byte
            fs->ops->close(fs, file) == 0;
 }
 
-/* Adds the published files that a copy lacks. So many of a million are left out, or cut short. */
+/* Adds the published files that a copy lacks. `lost` of a million are left out, or cut short. */
 static bool add_files(struct sim_archive *archive, struct sim_disk *copy, const struct sim_disk *disk, uint32_t lost)
 {
     struct sim_random *random = archive->world->random;
