@@ -10,6 +10,7 @@ static struct feed_facts gather_facts(const struct dgraft_driver *driver)
     return (struct feed_facts){.leadership = leadership,
                                .leader_address = leader != NULL ? leader->address : "",
                                .fingerprint = dgraft_driver_fingerprint(driver),
+                               .earliest = driver->peers.age.earliest,
                                .members = members->voters | members->outgoing | members->learners};
 }
 

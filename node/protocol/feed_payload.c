@@ -4,8 +4,9 @@
 #define NAME_BYTES 64u
 
 enum { AT_CLUSTER = 24, AT_NODE = 32, AT_GROUP = 36, AT_CLUSTER_NAME = 40, AT_PROGRAM = AT_CLUSTER_NAME + NAME_BYTES };
+enum { AT_EARLIEST = AT_PROGRAM + DGRAFT_PROGRAM_NAME_BYTES };
 
-_Static_assert(AT_PROGRAM + DGRAFT_PROGRAM_NAME_BYTES == FEED_PRESENT_BYTES, "the program's name is the last field");
+_Static_assert(AT_EARLIEST + FEED_EARLIEST_BYTES == FEED_PRESENT_BYTES, "the earliest entry is the last field");
 
 void dgraft_feed_request_encode(uint32_t kind, const struct feed_request *request, uint8_t *out)
 {
@@ -77,6 +78,9 @@ void dgraft_feed_present_encode(const struct feed_present *present, uint8_t out[
     dgraft_put_u32(out + AT_GROUP, identity->group);
     memcpy(out + AT_CLUSTER_NAME, identity->cluster_name, strnlen(identity->cluster_name, NAME_BYTES - 1));
     memcpy(out + AT_PROGRAM, present->program, strnlen(present->program, NAME_BYTES - 1));
+    dgraft_put_u64(out + AT_EARLIEST, present->earliest.position.index);
+    dgraft_put_u64(out + AT_EARLIEST + 8, present->earliest.position.term);
+    dgraft_put_u64(out + AT_EARLIEST + 16, present->earliest.log_time_ns);
 }
 
 /* `out` must be all zero. Returns false if the name has no end. */
@@ -89,7 +93,7 @@ static bool decode_name(const uint8_t *bytes, char out[NAME_BYTES])
 
 bool dgraft_feed_present_decode(const uint8_t *bytes, size_t size, struct feed_present *out)
 {
-    if (size != FEED_PRESENT_BYTES) {
+    if (size != FEED_PRESENT_BYTES && size != AT_EARLIEST) {
         return false;
     }
 
@@ -99,7 +103,12 @@ bool dgraft_feed_present_decode(const uint8_t *bytes, size_t size, struct feed_p
                                  .identity = {.cluster = dgraft_get_u64(bytes + AT_CLUSTER),
                                               .node = dgraft_get_u32(bytes + AT_NODE),
                                               .group = dgraft_get_u32(bytes + AT_GROUP)}};
-    return out->term != 0 && dgraft_node_set_of(out->identity.node) != 0 &&
+    if (size == FEED_PRESENT_BYTES) {
+        const uint8_t *at = bytes + AT_EARLIEST;
+        out->earliest =
+            (struct dgraft_log_point){{dgraft_get_u64(at), dgraft_get_u64(at + 8)}, dgraft_get_u64(at + 16)};
+    }
+    return out->term != 0 && out->earliest.position.term <= out->term && dgraft_node_set_of(out->identity.node) != 0 &&
            decode_name(bytes + AT_CLUSTER_NAME, out->identity.cluster_name) &&
            decode_name(bytes + AT_PROGRAM, out->program);
 }

@@ -10,8 +10,9 @@
  *
  * LOG adds time u64, offset u32 and size u32 to the request. Its page has up to `size` bytes of whole records, as they
  * are stored. A larger record comes in parts: `through` stays until the last one, and `offset` counts the bytes before
- * each. The page for FEED_NOW is a struct feed_present. An entry `after` whose log time is not `time` (0: any) is a
- * gap: if an only voter's directory is set back, other entries get the same indexes and terms.
+ * each. An entry `after` whose log time is not `time` (0: any) is a gap: if an only voter's directory is set back,
+ * other entries get the same indexes and terms. The page for FEED_NOW is a struct feed_present. It has `earliest` only
+ * if `offset` is FEED_WITH_EARLIEST, and never from 0.10.0.
  *
  * EVENTS adds due u64, program u32 (as in caller_protocol.h), 0 u32, and a prefix. Its page has the events of whole
  * commands whose topics begin with the prefix. It may be empty: once the entry `due` (0: none) is applied, and if the
@@ -25,13 +26,15 @@
 
 #include <dgraft/feed.h>
 #include <dgraft/program.h>
-#include <dgraft/storage.h>
+#include <dgraft/stored_state.h>
 
-#define FEED_NOW UINT64_MAX
+#define FEED_NOW           UINT64_MAX
+#define FEED_WITH_EARLIEST 1u
 
 #define FEED_REQUEST_BYTES     32u /* before the prefix */
 #define FEED_ANSWER_BYTES      24u /* before the page */
-#define FEED_PRESENT_BYTES     168u
+#define FEED_PRESENT_BYTES     192u
+#define FEED_EARLIEST_BYTES    24u /* the last ones of those */
 #define FEED_PAGE_BYTES_MIN    4096u
 #define FEED_PAGE_BYTES_MAX    (1024u * 1024)
 #define FEED_EVENT_HEAD_BYTES  24u
@@ -61,6 +64,7 @@ struct feed_present {
     /* The cluster's number and name, and a node id that no member has. The disk id is 0. */
     struct dgraft_identity identity;
     char program[DGRAFT_PROGRAM_NAME_BYTES];
+    struct dgraft_log_point earliest; /* the oldest known entry that the cluster has made itself; all zero: none */
 };
 
 /* `kind` is FEED_LOG or FEED_EVENTS. The encoder writes FEED_REQUEST_BYTES and the prefix. The decoders return false if

@@ -53,6 +53,9 @@ dgraft_stored_check_succession(const char *root, const struct stored_folders *fo
 const struct stored_folder *dgraft_stored_find_stranger(const struct stored_folders *folders, uint64_t fingerprint,
                                                         const struct dgraft_identity *identity);
 
+/* Returns whether an archive lacks a cluster that ran at this time, and has later entries of another one. */
+bool dgraft_stored_may_be_rival(const struct stored_folders *folders, uint64_t fingerprint, uint64_t log_time_ns);
+
 /* If the source's `path` is an archive, replaces it by `path`, to which it writes the folder that has the wanted
  * point. Returns OK for any other source, or as dgraft_stored_choose_among. */
 DGRAFT_MUST_USE enum dgraft_status dgraft_stored_choose_folder(struct dgraft_fs *fs,

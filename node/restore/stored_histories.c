@@ -42,6 +42,18 @@ const struct stored_folder *dgraft_stored_find_stranger(const struct stored_fold
     return newest;
 }
 
+bool dgraft_stored_may_be_rival(const struct stored_folders *folders, uint64_t fingerprint, uint64_t log_time_ns)
+{
+    bool goes_on = false;
+    for (size_t i = 0; i < folders->count; i++) {
+        if (has_piece(folders, i) && folders->names[i].fingerprint == fingerprint) {
+            return false;
+        }
+        goes_on = goes_on || folders->items[i].last.log_time_ns > log_time_ns;
+    }
+    return goes_on;
+}
+
 /* A restore may have gone either way: an operator can return to the old cluster, whose early folders then expire. */
 static bool are_related(const struct stored_folders *folders, size_t one, size_t other)
 {

@@ -26,7 +26,8 @@ static void answer_present(struct feed *feed, const struct feed_facts *facts, co
     const dgraft_index applied = feed->applier->applied;
     struct feed_present present = {.term = dgraft_log_term_at(feed->log, applied),
                                    .log_time_ns = feed->applier->sessions.log_time_ns,
-                                   .identity = feed->base->identity};
+                                   .identity = feed->base->identity,
+                                   .earliest = facts->earliest};
     if (present.term == 0) {
         dgraft_feed_reply(waiter->reply, DGRAFT_CLIENT_BUSY, "", 0); /* the disk cannot be read at the moment */
         return;
@@ -52,7 +53,8 @@ static void answer_present(struct feed *feed, const struct feed_facts *facts, co
     uint8_t answer[FEED_ANSWER_BYTES + FEED_PRESENT_BYTES];
     dgraft_feed_encode_head(feed, facts, applied, answer);
     dgraft_feed_present_encode(&present, answer + FEED_ANSWER_BYTES);
-    dgraft_feed_reply(waiter->reply, DGRAFT_CLIENT_OK, answer, sizeof answer);
+    dgraft_feed_reply(waiter->reply, DGRAFT_CLIENT_OK, answer,
+                      sizeof answer - (waiter->asked.offset == FEED_WITH_EARLIEST ? 0 : FEED_EARLIEST_BYTES));
 }
 
 /* Answers a request whose entries cannot be read. Damage is repaired as if a follower had needed them. */

@@ -22,6 +22,7 @@
 #include "node/driver/apply/applier.h"
 #include "node/state/feed_ring.h"
 
+#include <dgraft/stored_state.h>
 #include <string.h>
 
 #define FEED_LOG_WAITERS_MAX   64u /* an archiver has two at most */
@@ -99,6 +100,7 @@ struct feed_facts {
     struct driver_leadership leadership;
     const char *leader_address; /* empty: unknown */
     uint64_t fingerprint;
+    struct dgraft_log_point earliest; /* as in struct feed_present */
     dgraft_node_set members;
 };
 

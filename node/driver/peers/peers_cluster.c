@@ -151,4 +151,8 @@ void dgraft_peers_load_cluster(struct peers *peers, const struct dgraft_found *f
     if (found->birth != 0) {
         admission->fingerprint = found->birth;
     }
+    if (dgraft_base_is_starting(peers->base)) {
+        peers->age =
+            (struct peers_age){.first_at_start = found->compacted.index + 1, .last_at_start = found->last.index};
+    }
 }

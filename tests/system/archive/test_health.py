@@ -107,6 +107,20 @@ class Health(ArchiveCase):
             path.write_bytes(path.read_bytes()[:4100] + b"damage" + path.read_bytes()[4106:])
             site.raftctl("inspect", copy, "--max-age", "10m", code=1)
 
+    def test_a_linked_folder_loses_only_its_link(self):
+        site = self.site
+        site.found(1)
+        site.start_archiver(*QUICK, "--backup-every", "1s")
+        until("two backups", lambda: len(list(site.archive.glob("*/snapshot-*"))) >= 2)
+        self.assertEqual(site.archiver.stop(), 0)
+        link = site.folders()[0]
+        moved = link.rename(site.directory / link.name)
+        link.symlink_to(moved)
+        files = sorted(moved.iterdir())
+        site.start_archiver(*QUICK, "--backup-every", "1s", "--keep", "1s")
+        until("its expiry", lambda: not link.is_symlink())
+        self.assertEqual(sorted(moved.iterdir()), files)
+
     def test_keep_must_cover_a_folder(self):
         site = self.site
         self.assertIn("180d", site.raftctl("archive", "a", "--keep", "6m", "--servers", "127.0.0.1:1", code=2))

@@ -156,7 +156,7 @@ class Histories(ArchiveCase):
         add_files(site.archive, common)
         self.assertRegex(site.restore("new", common, code=1), 'ran at the same time: "demo" .* "clone"')
 
-    def test_an_archiver_that_is_moved_to_a_clone_is_not_healthy(self):
+    def test_an_archiver_that_is_moved_to_a_clone_is_not_healthy_and_deletes_nothing(self):
         site = self.site
         site.found(1)
         site.ask("backup", "backup")
@@ -165,11 +165,20 @@ class Histories(ArchiveCase):
         clone = ["--servers", member_list(1, 7100)[2:]]
         site.start(2)
         site.raftctl("list", *clone)
-        self.archive_key("later")
-        until("a later name", lambda: site.is_later_than(site.archive))
+        site.start_archiver(*QUICK, "--backup-every", "1s")
+        until("two backups", lambda: len(list(site.archive.glob("*/snapshot-*"))) >= 2)
+        site.await_entry(site.put("later"))
+        self.assertEqual(site.archiver.stop(), 0)
+        folders = site.folders()
+
         site.client = clone
-        site.start_archiver(*QUICK)
+        site.put("junk")
+        site.ask("snapshot")
+        site.start_archiver(*QUICK, "--keep", "1s", "--backup-every", "1s")
         until("the verdict", lambda: "ran at the same time" in site.get("health")[1])
+        until("the refusal to delete", lambda: "deletes no folder" in site.archiver.log())
+        self.assertEqual(site.folders()[:len(folders)], folders)
+        self.assertIn("ran at the same time", site.restore("new", site.archive, code=1))
 
     def test_a_return_outlasts_the_folders_of_0_10_0(self):
         site = self.site

@@ -5,13 +5,14 @@ import os
 import shutil
 import subprocess
 import unittest
+from datetime import UTC, datetime
 
 from archive_rig import QUICK, RAFTCTL, ArchiveCase
 from harness import run, until
 
 
 class Readers(ArchiveCase):
-    def test_last_and_max_age_read_only_the_end(self):
+    def test_last_reads_only_the_end(self):
         site = self.site
         site.found(1)
         site.start_archiver("--every", "10ms")
@@ -35,6 +36,32 @@ class Readers(ArchiveCase):
             path.write_bytes(b"unread")
         for path in site.archive, site.folders()[0]:
             self.assertIn("PUT last", site.raftctl("log", path, "--kind", "put", "--last", 1))
+        self.assertIn("damaged", site.raftctl("inspect", site.archive, "--max-age", "10m", code=1))
+
+    def test_a_time_warns_if_the_log_was_ahead_of_the_archivers_clock(self):
+        site = self.site
+        site.found(1)
+        site.start_archiver(*QUICK)
+        site.await_health()
+        site.await_entry(site.put("first"))
+        between = datetime.now(UTC).isoformat()
+        last = site.put("second")
+        site.await_entry(last)
+        self.assertEqual(site.archiver.stop(), 0)
+        self.assertNotIn("warning", site.restore("right", site.archive, "--to", between))
+
+        folder = site.folders()[0]
+        folder.rename(folder.with_name("2020" + folder.name[4:]))
+        self.assertRegex(site.restore("ahead", site.archive, "--to", between), f"--to ({last}|{last + 1}) includes them")
+
+    def test_max_age_reads_only_the_newest_folder(self):
+        site = self.site
+        site.found(1)
+        site.start_archiver(*QUICK, "--backup-every", "1s")
+        until("two backups", lambda: site.put("key") and len(list(site.archive.glob("*/snapshot-*"))) >= 2)
+        site.await_entry(site.put("last"))
+        self.assertEqual(site.archiver.stop(), 0)
+        min(site.archive.glob("*/snapshot-*")).write_bytes(b"unread")
         site.raftctl("inspect", site.archive, "--max-age", "10m")
         site.raftctl("inspect", site.archive, code=1)
 

@@ -99,10 +99,16 @@ static bool is_folder_file(const char *name)
     return dgraft_name_is_reserved(name[0] == '.' ? name + 1 : name);
 }
 
-/* The backup goes first, so that readers never take the rest for a folder that has lost pieces. */
+/* The backup goes first, so that readers never take the rest for a folder that has lost pieces. A folder that
+ * was moved away and linked back loses only its link. */
 static int remove_folder(const struct node_system *system, const char *folder)
 {
     struct dgraft_fs *fs = system->fs;
+    const int first_try = system->remove_directory(system->context, folder);
+    if (first_try == 0 || first_try == -ENOTDIR) {
+        return first_try == 0 ? 0 : fs->ops->unlink(fs, folder);
+    }
+
     int error = fs->ops->list(fs, folder, remove_file, &(struct removal){fs, folder, dgraft_name_resembles_snapshot});
     if (error == 0) {
         error = fs->ops->sync_directory(fs, folder);

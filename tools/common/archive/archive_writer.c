@@ -5,7 +5,6 @@
 #include "node/restore/lineage.h"
 #include "node/state/file_write.h"
 #include "storage/names/file_names.h"
-#include "storage/room/space_rules.h"
 #include "wire/posix/min_max.h"
 #include "wire/posix/time_units.h"
 
@@ -14,14 +13,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-
-/* A member needs room for its log, and for two snapshots. The archive leaves that, or a part of a small volume. */
-#define MEMBER_LOG_BYTES (UINT64_C(256) << 20)
-#define RESERVE_PART     10u
-
-/* The same for inodes. The least number is above that at which a member begins to save them. */
-#define MEMBER_INODES     4096u
-#define MEMBER_INODES_MIN (SPACE_INODES_RESERVED * 3 / 2)
 
 #define FOLDER_BYTES 32768u /* of a new one, with its first piece */
 
@@ -32,36 +23,6 @@ enum dgraft_status archive_file_error(struct dgraft_why *why, const char *verb, 
 {
     return dgraft_why_set(why, error == -ENOSPC ? DGRAFT_STATUS_FULL : DGRAFT_STATUS_IO, "cannot %s %.300s: %s", verb,
                           path, strerror(-error));
-}
-
-uint64_t archive_room_bytes(struct dgraft_fs *fs, int file, uint64_t backup_bytes, enum archive_reserve reserve)
-{
-    const struct volume_inodes inodes = space_count_inodes(fs, file);
-    if (inodes.free <=
-        dgraft_max(dgraft_min(MEMBER_INODES, inodes.total / RESERVE_PART), MEMBER_INODES_MIN) / reserve) {
-        return 0;
-    }
-
-    const int64_t free_bytes = fs->ops->free_bytes != NULL ? fs->ops->free_bytes(fs, file) : -1;
-    const int64_t volume_bytes = fs->ops->volume_bytes != NULL ? fs->ops->volume_bytes(fs, file) : -1;
-    if (free_bytes < 0 || volume_bytes <= 0) {
-        return UINT64_MAX;
-    }
-
-    const uint64_t whole = dgraft_min(MEMBER_LOG_BYTES + 2 * backup_bytes, (uint64_t)volume_bytes / RESERVE_PART);
-    return dgraft_sub_or_zero((uint64_t)free_bytes, whole / reserve);
-}
-
-bool archive_writer_has_expired(const struct archive_writer *writer)
-{
-    const uint64_t run_ns = archive_run_ns(writer->system, writer->run_offset_ns);
-    return writer->grown_run_ns != 0 && dgraft_sub_or_zero(run_ns, writer->grown_run_ns) >= writer->keep_ns;
-}
-
-enum archive_reserve archive_writer_reserve(const struct archive_writer *writer)
-{
-    const bool has_complete = writer->newest.is_complete || open_folder_is_open(&writer->older);
-    return !has_complete && archive_writer_has_expired(writer) ? ARCHIVE_RESERVE_HALF : ARCHIVE_RESERVE_WHOLE;
 }
 
 /* The rest is for the time in which the next folder waits for its backup. */
@@ -122,32 +83,6 @@ static int fill_draft(struct dgraft_fs *fs, const char *folder, int file, const 
     return error < 0 ? error : fs->ops->sync_directory(fs, folder);
 }
 
-/* Returns whether the newest folder is complete, and the only one. */
-static bool is_sole_folder(const struct archive_writer *writer)
-{
-    struct archive_list list = {.count = 0};
-    const bool is_sole = writer->newest.is_complete &&
-                         dgraft_archive_list(writer->system->fs, writer->root, &list, NULL) == DGRAFT_OK &&
-                         list.count == 1;
-    free(list.names);
-    return is_sole;
-}
-
-/* A sole folder leaves room for the next backup, without which it could never expire. */
-static enum dgraft_status check_room(const struct archive_writer *writer, uint64_t bytes, struct dgraft_why *why)
-{
-    const uint64_t room_bytes =
-        archive_room_bytes(writer->system->fs, writer->lock, writer->backup_bytes, archive_writer_reserve(writer));
-    if (bytes > room_bytes || (bytes + writer->backup_bytes > room_bytes && is_sole_folder(writer))) {
-        return dgraft_why_set(why, DGRAFT_STATUS_FULL,
-                              "the volume of %.300s is almost full, or out of inodes; free some, as by moving an "
-                              "earlier cluster's folders away%s",
-                              writer->root,
-                              archive_writer_has_expired(writer) ? "" : ", or shorten --keep and --backup-every");
-    }
-    return DGRAFT_OK;
-}
-
 static enum dgraft_status write_file(const struct archive_writer *writer, const char *folder, const char *name,
                                      const struct iovec *parts, size_t count, struct dgraft_why *why)
 {
@@ -194,7 +129,7 @@ enum dgraft_status archive_writer_append(struct archive_writer *writer, struct a
                                          struct dgraft_why *why)
 {
     const uint64_t copies = open_folder_is_open(&writer->older) ? 2 : 1;
-    enum dgraft_status status = check_room(writer, copies * (ARCHIVE_HEAD_BYTES + records.size), why);
+    enum dgraft_status status = archive_check_room(writer, copies * (ARCHIVE_HEAD_BYTES + records.size), why);
 
     /* The older one comes first: the newest may get its backup at any moment, and the older must then reach that. */
     if (status == DGRAFT_OK && open_folder_is_open(&writer->older)) {
@@ -260,7 +195,7 @@ enum dgraft_status archive_writer_begin(struct archive_writer *writer, uint64_t 
 {
     const struct node_system *system = writer->system;
     struct dgraft_fs *fs = system->fs;
-    if (check_room(writer, FOLDER_BYTES, why) != DGRAFT_OK) {
+    if (archive_check_room(writer, FOLDER_BYTES, why) != DGRAFT_OK) {
         return DGRAFT_STATUS_FULL;
     }
     uint64_t disk_id = 0;

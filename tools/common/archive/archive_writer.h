@@ -82,6 +82,14 @@ static inline bool open_folder_is_open(const struct open_folder *folder)
 /* Returns whether the newest folder is near its limit of runs or pieces. */
 bool archive_writer_is_worn(const struct archive_writer *writer);
 
+/* Gives a draft, which is durable, its name in a folder. It replaces no file. Returns 0 or a negative errno. */
+int archive_publish(struct dgraft_fs *fs, const char *draft, const char *folder, const char *name);
+
+/* Says that `verb` has failed for a path, with this negative errno. Returns FULL or IO. */
+enum dgraft_status archive_file_error(struct dgraft_why *why, const char *verb, const char *path, int error);
+
+/* archive_room.c */
+
 /* Returns whether no complete folder has grown for the keeping time, so that a new one would replace it. */
 bool archive_writer_has_expired(const struct archive_writer *writer);
 
@@ -94,10 +102,7 @@ enum archive_reserve archive_writer_reserve(const struct archive_writer *writer)
  * leaves room for a member on the same volume, whose snapshots are as large as the backups. */
 uint64_t archive_room_bytes(struct dgraft_fs *fs, int file, uint64_t backup_bytes, enum archive_reserve reserve);
 
-/* Gives a draft, which is durable, its name in a folder. It replaces no file. Returns 0 or a negative errno. */
-int archive_publish(struct dgraft_fs *fs, const char *draft, const char *folder, const char *name);
-
-/* Says that `verb` has failed for a path, with this negative errno. Returns FULL or IO. */
-enum dgraft_status archive_file_error(struct dgraft_why *why, const char *verb, const char *path, int error);
+/* Returns OK if the archive may take this many more bytes, and otherwise FULL. */
+enum dgraft_status archive_check_room(const struct archive_writer *writer, uint64_t bytes, struct dgraft_why *why);
 
 #endif

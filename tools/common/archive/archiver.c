@@ -229,6 +229,9 @@ static bool admits_cluster(struct archiver *archiver)
     if (archiver->fingerprint == archiver->admitted) {
         return true;
     }
+
+    archiver->admitted = 0;
+    archiver->rival_since = (struct dgraft_log_point){{0, 0}, 0};
     if (open_folder_is_open(newest) && archiver->fingerprint == newest->name.fingerprint) {
         archiver->admitted = archiver->fingerprint;
         archiver->lineage = newest->last.identity.store;
@@ -253,6 +256,11 @@ static bool admits_cluster(struct archiver *archiver)
                              folders.names[stranger - folders.items].fingerprint);
     }
     const uint64_t lineage = find_lineage(archiver, &folders);
+    const struct dgraft_log_point earliest = archiver->present.earliest;
+    if (earliest.position.index - 1 < archiver->newest.index &&
+        dgraft_stored_may_be_rival(&folders, archiver->fingerprint, earliest.log_time_ns)) {
+        archiver->rival_since = earliest;
+    }
     dgraft_stored_free_folders(&folders);
     if (is_read && stranger == NULL) {
         archiver->admitted = archiver->fingerprint;
@@ -277,7 +285,9 @@ static bool take_confirmation(struct archiver *archiver)
         return true;
     }
 
-    archiver->own_tip.admitted_in = archiver->writer.latest;
+    /* Nothing may expire before the folders show that two clusters ran at the same time. */
+    const bool may_be_rival = archiver->rival_since.position.index != 0;
+    archiver->own_tip.admitted_in = may_be_rival ? (struct archive_name){.time_s = 0} : archiver->writer.latest;
     if (open_folder_is_open(folder) && folder->name.fingerprint != archiver->fingerprint &&
         !end_at_gap(archiver, "another cluster answers now, as after a restore")) {
         return false;
@@ -287,10 +297,12 @@ static bool take_confirmation(struct archiver *archiver)
     }
 
     if (!open_folder_is_open(folder)) {
-        const struct dgraft_position position = {archiver->newest.index, archiver->present.term};
-        if (!begin_folder(archiver, (struct dgraft_log_point){position, archiver->present.log_time_ns})) {
+        const struct dgraft_log_point present = {{archiver->newest.index, archiver->present.term},
+                                                 archiver->present.log_time_ns};
+        if (!begin_folder(archiver, may_be_rival ? archiver->rival_since : present)) {
             return false;
         }
+        archiver->rival_since = (struct dgraft_log_point){{0, 0}, 0};
         restart_records(archiver);
     }
 

@@ -123,10 +123,11 @@ struct archiver {
     uint32_t page_bytes;
     struct archiver_records records;
 
-    uint64_t admitted;          /* the fingerprint of a cluster that the archive may follow; 0: none is known */
-    uint64_t lineage;           /* a disk id that shows what that one was restored from (lineage.h) */
-    dgraft_time_ns admit_at_ns; /* when to look again at one that was refused */
-    uint64_t fingerprint;       /* these two are from the newest confirmation */
+    uint64_t admitted; /* the fingerprint of a cluster that the archive may follow; 0: none is known */
+    uint64_t lineage;  /* a disk id that shows what that one was restored from (lineage.h) */
+    struct dgraft_log_point rival_since; /* where its first folder must begin, to show an overlap; all zero: anywhere */
+    dgraft_time_ns admit_at_ns;          /* when to look again at one that was refused */
+    uint64_t fingerprint;                /* these two are from the newest confirmation */
     struct feed_present present;
     struct confirmation newest;
     struct confirmation oldest; /* of those whose entry is not on the disk yet */

@@ -1,6 +1,7 @@
 /* Describes a point in a log's history (point_report.h). */
 #include "point_report.h"
 
+#include "node/restore/stored_archive.h"
 #include "tools/common/cli/cli_escape.h"
 #include "tools/common/cli/time/cli_rfc3339.h"
 #include "tools/common/cli/time/cli_when.h"
@@ -9,6 +10,7 @@
 
 #include <dgraft/history.h>
 #include <inttypes.h>
+#include <string.h>
 #include <time.h>
 
 /* Less is the usual difference between the clocks of two members. */
@@ -135,6 +137,61 @@ static void warn_of_same_period(const struct dgraft_stored_source *source, const
     }
 }
 
+/* Returns the last entry that a folder had at a time of the archiver's clock, or an earlier one. Only the pieces of its
+ * first run show that clock, and 0.10.0 did not tell runs apart. */
+static dgraft_index find_archived_by(struct dgraft_fs *fs, const struct stored_folder *folder, uint64_t time_ns)
+{
+    const char *slash = strrchr(folder->path, '/');
+    const struct archive_runs *runs = &folder->files.runs;
+    struct archive_name name;
+    if (!dgraft_archive_name_parse(slash != NULL ? slash + 1 : folder->path, &name) || name.salt == 0) {
+        return 0;
+    }
+
+    dgraft_index archived = 0;
+    for (uint64_t first = ARCHIVE_FIRST_PIECE, last = folder->files.last.sequence; first <= last;) {
+        char file[DGRAFT_SEGMENT_NAME_BYTES];
+        char path[ARCHIVE_PATH_BYTES];
+        struct archive_piece piece;
+        const uint64_t middle = first + (last - first) / 2;
+        (void)dgraft_archive_path(folder->path, dgraft_archive_piece_name(runs, middle, file), path);
+        if (dgraft_archive_run_at(runs, middle) == 0 &&
+            dgraft_archive_read_piece(fs, path, &piece, NULL) == DGRAFT_OK && piece.sequence == middle &&
+            (name.time_s + 1) * NS_PER_S + piece.run_ns <= time_ns + folder->began_run_ns) {
+            archived = piece.mark.floor.index;
+            first = middle + 1;
+        } else {
+            last = middle - 1;
+        }
+    }
+    return archived;
+}
+
+/* An archive's batches have the log's time, so that is compared with the clocks of this machine and the archiver. */
+static void warn_of_archives_lead(struct dgraft_fs *fs, struct dgraft_stored_source source,
+                                  const struct dgraft_stored_state *state)
+{
+    char path[ARCHIVE_PATH_BYTES];
+    struct stored_folder folder;
+    struct dgraft_why why;
+    const uint64_t lead_ns = dgraft_sub_or_zero(state->end.log_time_ns, cli_when_now_ns());
+    if (lead_ns >= AHEAD_MIN_NS) {
+        warn_of_lead(lead_ns, "at its end");
+    }
+    if (dgraft_stored_choose_folder(fs, &source, path, &why) != DGRAFT_OK ||
+        dgraft_stored_read_folder(fs, source.path, NULL, &folder, &why) != DGRAFT_OK) {
+        return;
+    }
+
+    const dgraft_index archived = find_archived_by(fs, &folder, source.last_time_ns);
+    if (archived > state->applied.index) {
+        (void)fprintf(stderr,
+                      "warning: this leaves out entries that were archived before that time, because the log's time "
+                      "was ahead of the archiver's clock; --to %" PRIu64 " includes them\n",
+                      archived);
+    }
+}
+
 void point_print(FILE *stream, struct dgraft_fs *fs, const struct dgraft_stored_source *source,
                  const struct dgraft_stored_state *state, uint64_t period_end_ns)
 {
@@ -164,11 +221,7 @@ void point_print(FILE *stream, struct dgraft_fs *fs, const struct dgraft_stored_
 
     warn_of_same_period(source, &state->dropped, period_end_ns);
     if (state->summary.term == DGRAFT_ARCHIVE_TERM) {
-        /* Its batches have the log's time, so only this machine's clock can be compared with that. */
-        const uint64_t lead_ns = dgraft_sub_or_zero(state->end.log_time_ns, cli_when_now_ns());
-        if (lead_ns >= AHEAD_MIN_NS) {
-            warn_of_lead(lead_ns, "at its end");
-        }
+        warn_of_archives_lead(fs, *source, state);
         return;
     }
 

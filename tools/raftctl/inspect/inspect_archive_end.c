@@ -8,8 +8,8 @@
 
 #include <inttypes.h>
 
-/* An interrupted copy leaves its damage among the newest files. */
-#define PIECES_CHECKED 64u
+/* With a piece each second, a timer that runs every quarter of an hour reads each one at least once. */
+#define PIECES_CHECKED 1000u
 
 #define BACKUP_WAIT_MAX_NS NS_PER_DAY
 
