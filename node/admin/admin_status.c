@@ -460,6 +460,11 @@ char *dgraft_admin_brief_json(const struct admin_status *status)
     dgraft_json_number(&json, "leader", driver->core.leader);
     dgraft_json_boolean(&json, "clients_apart", status->clients_apart);
     add_identifier(&json, "fingerprint", status->fingerprint);
+    dgraft_json_number(&json, "log_time_ms", status->times.log_time_ns / NS_PER_MS);
+    if (status->times.restored_for_ns != UINT64_MAX) {
+        dgraft_json_number(&json, "restored_for_ms", status->times.restored_for_ns / NS_PER_MS);
+    }
+
     dgraft_json_begin_array(&json, "members");
     for (uint32_t i = 0; i < driver->members.count; i++) {
         const struct dgraft_member *member = &driver->members.items[i];

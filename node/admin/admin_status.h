@@ -2,6 +2,8 @@
 #ifndef DGRAFT_ADMIN_STATUS_H
 #define DGRAFT_ADMIN_STATUS_H
 
+#include "node/driver/private/driver_private.h"
+
 #include <dgraft/admin.h>
 
 /* When the node's state last changed, by the driver's clock; 0: no change since the start. */
@@ -17,6 +19,7 @@ struct admin_status {
     const struct dgraft_driver_status *driver;
     dgraft_time_ns now_ns; /* of the driver's clock; 0: unknown */
     struct admin_since since;
+    struct driver_times times;
     uint64_t fingerprint; /* the cluster's; 0: unknown */
     uint64_t arrived;     /* requests since the start */
     uint32_t transfers;   /* transfers of leadership begun since the start */

@@ -30,7 +30,7 @@ raftctl_folder(store LINKS raftctl_common
             list_print.c load_import.c load_json.c load_lanes.c load_progress.c load_walk.c store_change.c store_read.c
             value_file.c)
 raftctl_folder(lock LINKS raftctl_common
-    SOURCES command_lock.c lock_job.c lock_lease.c lock_store.c)
+    SOURCES command_lock.c lock_descendants.c lock_guard.c lock_job.c lock_lease.c lock_store.c)
 raftctl_folder(call LINKS raftctl_store PkgConfig::DGRAFT_SODIUM
     SOURCES call_options.c command_query.c command_submit.c)
 raftctl_folder(status LINKS raftctl_common dgraft_cluster_metrics

@@ -259,6 +259,7 @@ int main(int argc, char **argv)
     static char help[] = "--help";
     int at = 0;
     cli_standard_files();
+    cli_standard_signals();
     cli_standard_escape();
     dgraft_use_words(&cli_raftd_words);
     argp_program_version_hook = version;

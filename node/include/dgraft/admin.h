@@ -66,8 +66,9 @@ enum dgraft_admin_kind {
 #define DGRAFT_ADMIN_CHANGE_FORCE      1u      /* the flag of CHANGE that sets `force` in struct dgraft_change */
 #define DGRAFT_ADMIN_UPGRADE_BYTES     16u     /* size of an UPGRADE request's payload */
 
-/* As the payload of STATUS, requests only the leader, the members and the fingerprint: a number that tells clusters
- * with the same name and members apart. These fit one datagram in a cluster of the usual size. */
+/* As the payload of STATUS, requests only the leader, the members, the fingerprint (a number that tells clusters with
+ * the same name and members apart), `log_time_ms` and, after a restore, `restored_for_ms`: for how long the cluster has
+ * run at least. These fit one datagram in a cluster of the usual size. */
 #define DGRAFT_ADMIN_STATUS_BRIEF 1u
 
 struct dgraft_json; /* opaque: a status that is being written */

@@ -16,8 +16,8 @@ add_library(simulator STATIC
     checks/sim_linear.c checks/sim_members.c checks/sim_target.c checks/sim_tree.c
     feed/sim_feed.c feed/sim_feed_check.c feed/sim_feed_consumers.c
     host/sim_host.c
-    kv/sim_kv.c kv/sim_kv_check.c kv/sim_kv_clients.c kv/sim_kv_nodes.c kv/sim_kv_operator.c kv/sim_kv_steady.c
-    kv/sim_kv_watch.c kv/sim_kv_world.c
+    kv/sim_kv.c kv/sim_kv_check.c kv/sim_kv_clients.c kv/sim_kv_locks.c kv/sim_kv_nodes.c kv/sim_kv_operator.c
+    kv/sim_kv_steady.c kv/sim_kv_watch.c kv/sim_kv_world.c
     life/sim_callers.c life/sim_callers_balancer.c life/sim_callers_busy.c life/sim_callers_clients.c
     life/sim_callers_overload.c life/sim_callers_program.c life/sim_callers_queue.c
     life/sim_callers_recovery.c life/sim_callers_steady.c life/sim_callers_waiting.c

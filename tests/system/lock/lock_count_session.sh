@@ -24,7 +24,7 @@ flock -n 9 || echo "fence $DGRAFT_FENCE" >>overlaps
 last=$(tail -n 1 counts)
 [ "${last%% *}" -lt "$2" ] || exec touch finished
 if rm victim 2>/dev/null; then
-    echo $PPID >hanging
+    cut -d ' ' -f 4 /proc/$PPID/stat >hanging # the guard's parent
     sleep 1000
 fi
 sleep 0.005

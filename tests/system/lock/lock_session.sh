@@ -104,22 +104,37 @@ expect 0 unhurried put dead '{"raftctl_lock":1,"holder":"old","beat":1,"lease_ms
 expect 0 lock dead --no-wait -- true
 says err 'will be taken over in .*: old'
 
-# A command that ends while raftctl is stopped may have outlasted the lease, so its exit code does not count.
-launch 9 "$raftctl" lock paused --lease 0.3 -- sh -c 'kill -STOP $PPID; exit 42'
-await eval 'has_ended "${pids[9]}" || has_stopped "${pids[9]}"'
-patiently lock paused --no-wait -- true
-kill -CONT "${pids[9]}" 2>/dev/null
-reap 9 75
+# A command that has ended within its lease keeps its exit code, although raftctl was stopped.
+ends_in_time() {
+    rm -f go child
+    launch 9 "$raftctl" lock paused --lease 1 -- sh -c 'echo $$ >child; until [ -e go ]; do sleep 0.01; done; exit 42'
+    await eval '[ -s child ] || has_ended "${pids[9]}"'
+    kill -STOP "${pids[9]}"
+    touch go
+    patiently lock paused -- true
+    kill -CONT "${pids[9]}"
+    wait "${pids[9]}"
+    [ $? -eq 42 ]
+}
+await ends_in_time
 
+# Only a change with a condition breaks a lock.
 hold deleted 1
-expect 0 "$raftctl" delete deleted
+is_protected() {
+    capture "$raftctl" "$@"
+    [ "$got" -eq 1 ] && grep -q 'is a lock that is held' err
+}
+is_protected delete deleted || die 'a held lock was deleted'
+is_protected put deleted mine || die 'a held lock was overwritten'
+await eval '"$raftctl" delete deleted --if-value "$(unhurried get deleted)"'
 reap 9 75
 has_ended "$child" || die 'a command has outlived its key'
 
 # The release notices a change, too, if it is answered within a second.
 is_lost_at_release() {
     expect 0 "$raftctl" delete deleted
-    capture lock deleted -- "$raftctl" put deleted mine --timeout "$patience"
+    capture lock deleted -- sh -c '"$0" put deleted mine --if-value "$("$0" get deleted -t "$1")" -t "$1"' \
+        "$raftctl" "$patience"
     [ "$got" -eq 75 ]
 }
 await is_lost_at_release

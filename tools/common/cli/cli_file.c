@@ -24,6 +24,9 @@ static void remove_part_and_end(int signal_number)
 {
     (void)unlink(part);
     (void)raise(signal_number); /* SA_RESETHAND: it ends the process when this function returns */
+    if (getpid() == 1) {
+        _exit(128 + signal_number); /* a container's first process would ignore it */
+    }
 }
 
 int cli_part_open(const char *target)

@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -37,6 +38,19 @@ void cli_standard_escape(void)
         if (*at < ' ' || *at > '~') {
             *at = '?';
         }
+    }
+}
+
+static void exit_for_signal(int number)
+{
+    _exit(128 + number);
+}
+
+void cli_standard_signals(void)
+{
+    if (getpid() == 1) {
+        (void)signal(SIGTERM, exit_for_signal);
+        (void)signal(SIGINT, exit_for_signal);
     }
 }
 

@@ -12,6 +12,10 @@ void cli_standard_files(void);
  * arguments as they are. Call this in main, before arguments are parsed. */
 void cli_standard_escape(void);
 
+/* Lets SIGTERM and SIGINT end the program also as a container's first process, which ignores signals that it does not
+ * handle. Call this in main. */
+void cli_standard_signals(void);
+
 /* Erases the line on the terminal at standard error, for a progress display. */
 void cli_standard_erase_line(void);
 

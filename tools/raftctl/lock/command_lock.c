@@ -4,6 +4,7 @@
 #include "tools/common/cli/cli_escape.h"
 #include "tools/common/cli/cli_parse.h"
 #include "tools/common/cli/cli_value.h"
+#include "tools/common/cli/time/cli_rfc3339.h"
 #include "tools/raftctl/common/client_options.h"
 #include "tools/raftctl/common/commands.h"
 #include "wire/posix/min_max.h"
@@ -16,7 +17,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#define TICK_NS (100 * NS_PER_MS) /* between attempts. Also, no signal says that a process has left its group */
+#define TICK_NS (100 * NS_PER_MS) /* between attempts */
 
 #define CHANGED_TEXT "its key was changed or deleted"
 
@@ -27,18 +28,24 @@ struct arguments {
     const char *name;
     char **command;
     uint64_t lease_ns;
+    uint64_t grace_ns;
+    uint64_t period_ns;
     bool waits;
     int taken_code;
 };
 
-enum { OPTION_LEASE = 256 };
+enum { OPTION_LEASE = 256, OPTION_GRACE, OPTION_ONCE_PER };
 
 static const struct argp_option options[] = {
     {"lease", OPTION_LEASE, "SECONDS", 0,
      "How long the lock lasts without a renewal, which is sent every third of this time (100ms to 1d; default: 10s)",
      0},
+    {"grace", OPTION_GRACE, "DURATION", 0, "Send SIGTERM this long before the lease would end (at most a third of it)",
+     0},
+    {"once-per", OPTION_ONCE_PER, "DURATION", 0,
+     "Give up at once if a job with this option has begun within that time, by the cluster's clock (up to 400d)", 0},
     {"no-wait", 'n', NULL, 0, "Give up at once if the lock is held", 0},
-    {"conflict-exit-code", 'E', "CODE", 0, "Exit with CODE instead of 3 if the lock is held", 0},
+    {"conflict-exit-code", 'E', "CODE", 0, "Exit with CODE instead of 3 when it gives up", 0},
     {0},
 };
 
@@ -49,6 +56,13 @@ static error_t parse(int key, char *argument, struct argp_state *state)
     case OPTION_LEASE:
         arguments->lease_ns =
             (uint64_t)(cli_value_seconds(state, "--lease", argument, 100 * NS_PER_MS, LOCK_LEASE_MAX_NS) * 1e9);
+        return 0;
+    case OPTION_GRACE:
+        arguments->grace_ns = (uint64_t)(cli_value_seconds(state, "--grace", argument, 0, LOCK_LEASE_MAX_NS) * 1e9);
+        return 0;
+    case OPTION_ONCE_PER:
+        arguments->period_ns =
+            (uint64_t)(cli_value_seconds(state, "--once-per", argument, NS_PER_MS, 400 * NS_PER_DAY) * 1e9);
         return 0;
     case 'n':
         arguments->waits = false;
@@ -69,6 +83,9 @@ static error_t parse(int key, char *argument, struct argp_state *state)
         if (arguments->name == NULL || arguments->command[0] == NULL) {
             argp_error(state, "which %s? Give NAME -- COMMAND", arguments->name == NULL ? "lock" : "command");
         }
+        if (arguments->grace_ns > arguments->lease_ns / 3 + 1) {
+            argp_error(state, "a --grace above a third of the lease would stop healthy jobs: give a longer --lease");
+        }
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;
@@ -88,16 +105,21 @@ const struct argp command_lock_argp = {
         "\vWithout --timeout and --no-wait it waits for ever, also for the cluster, and in no fixed order. If the "
         "holder has been silent for longer than its lease, even these options wait for one more lease, and then "
         "take the lock.\n\n"
-        "COMMAND runs in its own process group, which gets raftctl's signals. The lock is held until that group is "
-        "empty. The group is killed if raftctl is killed, or cannot renew the lease in time, as after Ctrl-Z. "
-        "Processes that leave the group, as `timeout` does without --foreground, or belong to another user run on, "
-        "and a write may already be under way: let the resource refuse a lower DGRAFT_FENCE than it has seen. If the "
-        "key is deleted or the cluster is restored, a holder may run beside the next one for up to its lease.\n\n"
+        "COMMAND runs in its own process group, which gets raftctl's signals. The lock is held while any process that "
+        "it has started runs, except daemons that have left the session. All of them, daemons included, are killed if "
+        "COMMAND fails, or if raftctl is killed or cannot renew the lease in time, as after Ctrl-Z. Another user's "
+        "processes cannot be killed, and are named. A write may already be under way: let the resource refuse a lower "
+        "DGRAFT_FENCE than it has seen.\n\n"
+        "Give all contenders the same --lease: a restored cluster grants no lock for that long. raftd refuses a put "
+        "or delete of a held lock's key, unless it has a condition.\n\n"
+        "A job uses up the period of --once-per even if it fails. To run it again, omit the option, or delete the "
+        "key.\n\n"
         "Exit code: that of COMMAND, or 128 plus its signal; 1 refused or unreachable, 2 misuse, 3 the lock is "
-        "held, 75 the lock was lost, 126 COMMAND cannot be run, 127 it was not found.\n\n"
+        "held or the job has run, 75 the lock was lost or --grace has begun, 126 COMMAND cannot be run, 127 it was not "
+        "found.\n\n"
         "Examples:\n"
         "  raftctl lock nightly --servers 127.0.0.1:7001 -- printenv DGRAFT_FENCE\n"
-        "  raftctl lock nightly --no-wait --servers 127.0.0.1:7001 -- sleep 0.1",
+        "  raftctl lock report --once-per 20h --conflict-exit-code 0 --servers 127.0.0.1:7001 -- sleep 0.1",
     .children = children};
 
 static void report(const struct lock_lease *lock, const char *what, const char *why)
@@ -108,12 +130,12 @@ static void report(const struct lock_lease *lock, const char *what, const char *
                   cli_escape_text(why, reason, sizeof reason));
 }
 
-static void report_dead_holder(const struct lock_lease *lock, uint64_t wait_ns)
+static void report_dead_holder(const struct lock_lease *lock, uint64_t wait_ns, const char *holder)
 {
     char what[128];
     (void)snprintf(what, sizeof what, "will be taken over in %.1f s, unless its silent holder renews it",
                    (double)wait_ns / NS_PER_S);
-    report(lock, what, lock->rival);
+    report(lock, what, holder);
 }
 
 static bool name_holder(char holder[LOCK_HOLDER_BYTES])
@@ -151,9 +173,12 @@ static bool acquire_lock(struct lock_lease *lock, const struct arguments *argume
         result = lock_lease_acquire(lock, give_up_ns, answer_by_ns);
     }
 
-    *exit_code = result == LOCK_TAKEN ? arguments->taken_code : EXIT_FAILURE;
+    *exit_code = result == LOCK_TAKEN || result == LOCK_HAS_RUN ? arguments->taken_code : EXIT_FAILURE;
     if (result == LOCK_TAKEN && *exit_code != EXIT_SUCCESS) {
         report(lock, "is held by another process", lock->rival);
+    } else if (result == LOCK_HAS_RUN && *exit_code != EXIT_SUCCESS) {
+        char time[CLI_RFC3339_BYTES];
+        report(lock, "has begun its job within --once-per", cli_rfc3339(lock->ran_before_ms * NS_PER_MS, time));
     } else if (result == LOCK_NOT_A_LOCK) {
         report(lock, "is not a lock", "the key has another value, which is unchanged; choose another name");
     } else if (result == LOCK_NO_ANSWER || result == LOCK_FAILED) {
@@ -167,20 +192,15 @@ static bool tend_job(void *job)
     return lock_job_tend(job, 0);
 }
 
-/* Renews the lease until the job has ended. Returns NULL, or why the lock was lost before. */
-static const char *hold_lock(struct lock_lease *lock, struct lock_job *job)
+/* Renews the lease until the job or the lease has ended. Returns false if the key was changed. */
+static bool hold_lock(struct lock_lease *lock, struct lock_job *job)
 {
-    uint64_t end_ns = lock->sent_ns + lock->lease_ns;
     uint64_t renew_ns = lock->sent_ns + lock->lease_ns / 3;
-    for (;;) {
-        const bool runs = lock_job_tend(job, dgraft_min(dgraft_sub_or_zero(renew_ns, lock_store_now_ns()), TICK_NS));
+    while (lock_job_tend(job, dgraft_min(dgraft_sub_or_zero(renew_ns, lock_store_now_ns()), TICK_NS))) {
         const uint64_t now_ns = lock_store_now_ns();
+        const uint64_t end_ns = lock->sent_ns + lock->lease_ns;
         if (now_ns >= end_ns) {
-            return lock->store->why[0] != '\0' ? lock->store->why
-                                               : "raftctl was stopped, or had no answer, until the lease ended";
-        }
-        if (!runs) {
-            return NULL;
+            break;
         }
         if (now_ns < renew_ns) {
             continue;
@@ -188,52 +208,45 @@ static const char *hold_lock(struct lock_lease *lock, struct lock_job *job)
 
         const enum lock_result result = lock_lease_renew(lock, dgraft_min(end_ns, now_ns + LOCK_PATIENCE_NS));
         if (result == LOCK_TAKEN) {
-            return CHANGED_TEXT;
+            return false;
         }
-        if (result != LOCK_OK) {
-            renew_ns = dgraft_min(lock_store_now_ns() + TICK_NS, end_ns);
-            continue;
-        }
-
-        /* The guard may have acted unless its timer was moved before the old end. */
-        lock_job_kill_at(job, lock->sent_ns + lock->lease_ns);
-        if (lock_store_now_ns() < end_ns) {
-            end_ns = lock->sent_ns + lock->lease_ns;
-            renew_ns = lock->sent_ns + lock->lease_ns / 3;
+        renew_ns =
+            result == LOCK_OK ? lock->sent_ns + lock->lease_ns / 3 : dgraft_min(lock_store_now_ns() + TICK_NS, end_ns);
+        if (result == LOCK_OK) {
+            lock_job_extend(job, lock->sent_ns + lock->lease_ns);
             lock->store->why[0] = '\0';
         }
     }
+    return true;
 }
 
 /* Runs the command, and releases the lock. Returns raftctl's own exit code; 0: the command's applies. */
-static int run_locked(struct lock_lease *lock, struct lock_job *job, char **command)
+static int run_locked(struct lock_lease *lock, struct lock_job *job)
 {
-    char fence[24];
-    (void)snprintf(fence, sizeof fence, "%" PRIu64, lock->fence);
-    lock_job_kill_at(job, lock->sent_ns + lock->lease_ns);
-    if (setenv("DGRAFT_FENCE", fence, 1) != 0 || !lock_job_start(job, command)) {
-        report(lock, "was acquired, but the command cannot be started", strerror(errno));
-        (void)lock_lease_release(lock, lock_store_now_ns() + LOCK_PATIENCE_NS);
+    if (!lock_job_start(job, lock->fence, lock->sent_ns + lock->lease_ns)) {
+        report(lock, "was acquired, but the command was not started", "the lease has ended, or no process can be made");
+        lock->ran_ms = lock->ran_before_ms;
+        (void)lock_lease_release(lock, lock_store_now_ns() + NS_PER_S);
         return LOCK_EXIT_CANNOT_RUN;
     }
 
     lock->store->why[0] = '\0';
     lock->store->goes_on = tend_job;
     lock->store->context = job;
-    const char *loss = hold_lock(lock, job);
+    const bool is_own = hold_lock(lock, job);
     lock->store->goes_on = NULL;
-    if (loss != NULL) {
-        lock_job_kill(job);
-        report(lock, "was lost, so the command is killed if it still runs", loss);
-    }
-    lock_job_await_end(job, TICK_NS);
-
-    /* A second signal should not prevent the release, nor wait for a cluster that is down. */
-    enum lock_result result = lock_lease_release(lock, lock_store_now_ns() + NS_PER_S);
-    lock_job_unblock(job);
-    if (loss != NULL) {
+    lock_job_end(job);
+    if (!job->has_ended_in_time) {
+        const char *why = lock->store->why[0] != '\0' ? lock->store->why
+                                                      : "no renewal was confirmed in time, or the guard was killed";
+        report(lock, "was lost, so the command is killed if it still runs", is_own ? why : CHANGED_TEXT);
         return EXIT_LOST;
     }
+
+    /* A second signal should not prevent the release, nor wait for a cluster that is down. */
+    lock->ran_ms = job->has_begun ? lock->ran_ms : lock->ran_before_ms;
+    enum lock_result result = lock_lease_release(lock, lock_store_now_ns() + NS_PER_S);
+    lock_job_unblock(job);
     if (result == LOCK_TAKEN && lock_store_now_ns() < lock->sent_ns + lock->lease_ns) {
         report(lock, "was lost before the command ended", CHANGED_TEXT);
         return EXIT_LOST;
@@ -263,8 +276,11 @@ int command_lock(int argc, char **argv)
     }
 
     struct lock_store store = {.key = arguments.name};
-    struct lock_lease lock = {.store = &store, .lease_ns = arguments.lease_ns, .outwaits = report_dead_holder};
-    struct lock_job job;
+    struct lock_lease lock = {.store = &store,
+                              .lease_ns = arguments.lease_ns,
+                              .period_ns = arguments.period_ns,
+                              .outwaits = report_dead_holder};
+    struct lock_job job = {.words = arguments.command, .grace_ns = arguments.grace_ns};
     if (!name_holder(lock.holder) || !lock_job_prepare(&job)) {
         report(&lock, "was not acquired", strerror(errno));
         return EXIT_FAILURE;
@@ -278,11 +294,11 @@ int command_lock(int argc, char **argv)
     store.client = client_open(argv[0], &client, &exit_code);
     const bool is_acquired = store.client != NULL && acquire_lock(&lock, &arguments, &exit_code);
     if (is_acquired) {
-        exit_code = run_locked(&lock, &job, arguments.command);
+        exit_code = run_locked(&lock, &job);
     }
 
-    lock_job_close(&job);
-    if (store.client != NULL) {
+    lock_job_end(&job);
+    if (store.client != NULL && !(is_acquired && exit_code == EXIT_LOST)) { /* a script must learn of a loss at once */
         dgraft_client_linger(store.client);
     }
     dgraft_client_close(store.client);

@@ -4,6 +4,8 @@
 #include "node/client/kv/kv_request.h"
 #include "wire/posix/clock.h"
 
+#include <dgraft/admin.h>
+#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -84,6 +86,29 @@ enum lock_answer lock_store_get(struct lock_store *store, struct lock_value *val
 
     dgraft_client_clear(&request);
     return answer;
+}
+
+enum lock_answer lock_store_ask_cluster(struct lock_store *store, struct lock_cluster *cluster, uint64_t until_ns)
+{
+    struct client_request request = {.kind = DGRAFT_ADMIN_STATUS, .payload_bytes = sizeof(uint32_t)};
+    uint8_t *payload = malloc(request.payload_bytes);
+    if (payload != NULL) {
+        dgraft_put_u32(payload, DGRAFT_ADMIN_STATUS_BRIEF);
+    }
+
+    const enum lock_answer answer = perform_request(store, &request, payload, until_ns);
+    json_t *status = json_loadb((const char *)request.outcome.answer, request.outcome.answer_bytes, 0, NULL);
+    json_t *fingerprint = NULL;
+    json_int_t time_ms = 0;
+    json_int_t restored_for_ms = -1;
+    const bool is_valid = json_unpack(status, "{s:o,s?I,s?I}", "fingerprint", &fingerprint, "log_time_ms", &time_ms,
+                                      "restored_for_ms", &restored_for_ms) == 0;
+    *cluster = (struct lock_cluster){.time_ms = (uint64_t)time_ms, .restored_for_ms = (uint64_t)restored_for_ms};
+    (void)snprintf(cluster->fingerprint, sizeof cluster->fingerprint, "%s",
+                   json_is_string(fingerprint) ? json_string_value(fingerprint) : "");
+    json_decref(status);
+    dgraft_client_clear(&request);
+    return answer == LOCK_DONE && !is_valid ? refuse_answer(store) : answer;
 }
 
 enum lock_answer lock_store_swap(struct lock_store *store, const struct lock_value *expected,

@@ -249,6 +249,7 @@ int main(int argc, char **argv)
     static char name[32];
     struct sql_why why;
     cli_standard_files();
+    cli_standard_signals();
     cli_standard_escape();
     for (size_t i = 0; argc > 1 && i < COMMAND_COUNT; i++) {
         if (strcmp(argv[1], commands[i].name) == 0) {

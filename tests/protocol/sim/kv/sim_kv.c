@@ -57,6 +57,7 @@ static void draw_world(struct sim_kv *world)
 
 static void format_cluster(struct sim_kv *world)
 {
+    world->formatted_ns = world->now_ns;
     for (uint32_t seat = 0; seat < world->seats; seat++) {
         world->seated[seat] = seat + 1;
         sim_kv_node_format(&world->nodes[seat + 1], world->number, SIM_DISK_INITIAL);
@@ -400,7 +401,9 @@ static bool run_world(struct sim_run *run, struct sim_random *random, bool (*pre
                        (int)world->access);
         format_cluster(world);
         holds = open_clients(world) && survive_faults(world) && survive_last_event(world) &&
-                (world->watch == NULL || sim_kv_watch_catches_up(world->watch));
+                (world->watch != NULL
+                     ? sim_kv_watch_catches_up(world->watch)
+                     : run->options.seed % STEADY_EVERY == 0 || !world->begins_upgraded || sim_kv_contend(world));
         if (holds || sim_check_is_stalled(&run->check)) {
             holds = sim_kv_check_history(world) && holds;
         }
@@ -408,6 +411,7 @@ static bool run_world(struct sim_run *run, struct sim_random *random, bool (*pre
 
     sim_kv_world_close(world);
     sim_kv_watch_close(world->watch);
+    sim_kv_locks_close(world->locks);
     free(world);
     return holds;
 }

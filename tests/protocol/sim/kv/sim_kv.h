@@ -11,6 +11,7 @@
  *   sim_kv_operator.c the requests of raftctl, and their rule
  *   sim_kv_steady.c   calls at a fixed rate, with the rules of sim_steady.h
  *   sim_kv_watch.c    a watch, and its rules; only for the act "feed"
+ *   sim_kv_locks.c    the keys of `raftctl lock`, and their rules
  *   sim_kv_check.c    the rules for calls */
 #ifndef SIM_KV_H
 #define SIM_KV_H
@@ -147,6 +148,8 @@ struct sim_kv {
     uint64_t call_capacity;
     dgraft_index newest[SIM_KV_KEYS]; /* the newest put of each key that was applied in this generation */
     uint64_t restored_ns;
+    uint64_t formatted_ns;      /* of this generation */
+    struct sim_kv_locks *locks; /* NULL: nobody contends */
 };
 
 enum sim_kv_event {
@@ -223,6 +226,15 @@ void sim_kv_watch_end_calls(struct sim_kv_watch *watch, struct sim_kv_client *cl
 bool sim_kv_watch_takes(struct sim_kv_node *node, const struct dgraft_applied *entry, const struct kv_command *command);
 /* L-WATCH. Returns false after a finding. */
 bool sim_kv_watch_catches_up(struct sim_kv_watch *watch);
+
+/* sim_kv_locks.c */
+/* Call it last. Returns false after a finding. */
+bool sim_kv_contend(struct sim_kv *world);
+/* Returns whether an applied command is for the lock. */
+bool sim_kv_locks_take(struct sim_kv_node *node, const struct dgraft_applied *entry, const struct kv_command *command);
+/* Call it after the clients are closed. NULL is ignored. */
+void sim_kv_locks_close(struct sim_kv_locks *locks);
+void sim_kv_check_age(const struct sim_kv_node *node);
 
 /* sim_kv_check.c */
 void sim_kv_check_applied(struct sim_kv_node *node, const struct dgraft_applied *entry);

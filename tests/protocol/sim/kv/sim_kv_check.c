@@ -42,7 +42,7 @@ void sim_kv_check_applied(struct sim_kv_node *node, const struct dgraft_applied 
     const dgraft_index index = entry->position.index;
     struct kv_command command;
     const bool is_valid = kv_command_parse(entry->tag, entry->payload, entry->payload_bytes, &command) == NULL;
-    if (is_valid && sim_kv_watch_takes(node, entry, &command)) {
+    if (is_valid && (sim_kv_watch_takes(node, entry, &command) || sim_kv_locks_take(node, entry, &command))) {
         return;
     }
     if (is_valid && entry->tag == KV_DELETE && command.key_bytes > 1) {

@@ -305,6 +305,7 @@ void sim_kv_node_turn(struct sim_kv_node *node)
     world->run->counts.of[SIM_COUNT_FEED_PARTIAL] += !kv_whole(node->store);
     if (node->slot != SIM_KV_STRANGER) {
         sim_kv_operator_watch(node);
+        sim_kv_check_age(node);
     }
     const bool has_file_work = world->watch != NULL && dgraft_driver_file_work_ready(node->driver);
     if (!node->performing && (has_file_work || dgraft_driver_write_ready(node->driver))) {

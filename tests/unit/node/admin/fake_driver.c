@@ -31,8 +31,8 @@ const struct sessions *dgraft_driver_sessions(const struct dgraft_driver *driver
 {
     static struct sessions sessions;
     sessions.count = driver->session_count;
-    *applied = 0;
-    return &sessions;
+    *applied = driver->status.core.applied;
+    return driver->sessions != NULL ? driver->sessions : &sessions;
 }
 
 enum dgraft_status dgraft_driver_session_close(struct dgraft_driver *driver, struct dgraft_proposal *proposal,
@@ -169,6 +169,18 @@ uint64_t dgraft_driver_sessions_bytes(const struct dgraft_driver *driver)
 bool dgraft_driver_lacks_room(const struct dgraft_driver *driver)
 {
     return driver->status.lacks_room;
+}
+
+struct driver_times dgraft_driver_times(const struct dgraft_driver *driver)
+{
+    (void)driver;
+    return (struct driver_times){.restored_for_ns = UINT64_MAX};
+}
+
+struct driver_leadership dgraft_driver_leadership(const struct dgraft_driver *driver)
+{
+    const bool leads = driver->status.core.role == DGRAFT_ROLE_LEADER;
+    return (struct driver_leadership){.own_term = leads ? 1 : 0, .is_behind = leads && driver->is_behind};
 }
 
 uint64_t dgraft_driver_fingerprint(const struct dgraft_driver *driver)

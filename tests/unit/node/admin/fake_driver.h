@@ -17,6 +17,8 @@ struct fake_answer {
 struct dgraft_driver {
     uint64_t sessions_bytes;
     uint32_t session_count;
+    const struct sessions *sessions; /* NULL: a table that has only that count */
+    bool is_behind;
     enum dgraft_status propose_status; /* what propose and read return */
     enum dgraft_status read_status;
     struct dgraft_proposal *proposals[FAKE_MAX];

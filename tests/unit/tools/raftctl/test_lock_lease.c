@@ -12,9 +12,13 @@ static struct {
     uint64_t now_ns;
     struct lock_value value;
     uint64_t index;
-    uint64_t answer_ns;      /* how long a put takes */
-    bool loses_answer;       /* the next put takes effect, but is not answered */
-    bool fails_read;         /* the next one */
+    uint64_t answer_ns; /* how long a put takes */
+    bool loses_answer;  /* the next put takes effect, but is not answered */
+    bool fails_read;    /* the next one */
+    bool is_old;        /* it runs 0.10.0 */
+    unsigned restores;
+    uint64_t restored_ns;    /* as far as its leader knows; 0: never */
+    uint64_t date_ahead_ms;  /* of this machine */
     void (*meanwhile)(void); /* runs once, a second into the next wait */
 } world = {.now_ns = NS_PER_DAY, .value.size = LOCK_ABSENT};
 
@@ -30,7 +34,7 @@ uint64_t lock_store_now_ns(void)
 
 uint64_t lock_store_date_ms(void)
 {
-    return world.now_ns / NS_PER_MS;
+    return world.now_ns / NS_PER_MS + world.date_ahead_ms;
 }
 
 enum lock_answer lock_store_get(struct lock_store *store, struct lock_value *value, uint64_t until_ns)
@@ -42,6 +46,17 @@ enum lock_answer lock_store_get(struct lock_store *store, struct lock_value *val
         return LOCK_SILENT;
     }
     *value = world.value;
+    return LOCK_DONE;
+}
+
+enum lock_answer lock_store_ask_cluster(struct lock_store *store, struct lock_cluster *cluster, uint64_t until_ns)
+{
+    (void)store;
+    (void)until_ns;
+    *cluster = (struct lock_cluster){
+        .time_ms = world.is_old ? 0 : world.now_ns / NS_PER_MS,
+        .restored_for_ms = world.restored_ns != 0 ? (world.now_ns - world.restored_ns) / NS_PER_MS : UINT64_MAX};
+    (void)snprintf(cluster->fingerprint, sizeof cluster->fingerprint, "%016x", world.restores);
     return LOCK_DONE;
 }
 
@@ -206,4 +221,64 @@ Test(lock_holders, release_after_a_renewal_without_an_answer)
     cr_assert_eq(lock_lease_renew(&holder, NEVER), LOCK_NO_ANSWER);
     cr_assert_eq(lock_lease_release(&holder, NEVER), LOCK_OK);
     expect_acquire(&contender, 0, LOCK_OK, 0);
+}
+
+Test(lock_holders, never_need_more_room)
+{
+    expect_acquire(&holder, NEVER, LOCK_OK, 0);
+    const size_t size = world.value.size;
+    for (holder.beat = 9; holder.beat < UINT64_C(1) << 48; holder.beat *= 10) {
+        renew_lease();
+        cr_assert_eq(world.value.size, size);
+    }
+    cr_assert_eq(lock_lease_release(&holder, NEVER), LOCK_OK);
+    expect_acquire(&contender, NEVER, LOCK_OK, 0);
+    cr_assert_eq(world.value.size, size);
+}
+
+static void run_job(const char *name, uint64_t period_ns, enum lock_result result, uint64_t seconds)
+{
+    struct lock_lease lock = {.store = &fake_store, .lease_ns = LEASE_NS, .period_ns = period_ns};
+    const uint64_t begun_ns = world.now_ns;
+    (void)snprintf(lock.holder, sizeof lock.holder, "%s", name);
+    cr_assert_eq(lock_lease_acquire(&lock, 0, NEVER), result, "%s", name);
+    cr_assert_eq((world.now_ns - begun_ns) / NS_PER_S, seconds, "%s", name);
+    cr_assert(result != LOCK_OK || lock_lease_release(&lock, NEVER) == LOCK_OK);
+}
+
+Test(lock_contenders, wait_out_the_first_lease_of_a_restored_cluster)
+{
+    run_job("before", 0, LOCK_OK, 0);
+    world.restores++;
+    world.restored_ns = world.now_ns - 5 * NS_PER_S;
+    run_job("first", 0, LOCK_OK, 12);
+
+    world.restored_ns = world.now_ns; /* the leader has restarted, and no longer knows the cluster's age */
+    run_job("later", 0, LOCK_OK, 0);
+    delete_key();
+    run_job("new", 0, LOCK_OK, 17);
+}
+
+Test(lock_periods, count_from_a_jobs_start_by_the_clusters_time)
+{
+    run_job("plain", 0, LOCK_OK, 0);
+    run_job("first", NS_PER_DAY, LOCK_OK, 0);
+    world.now_ns += NS_PER_DAY - NS_PER_S;
+    world.date_ahead_ms = 2 * NS_PER_DAY / NS_PER_MS;
+    run_job("by hand", 0, LOCK_OK, 0);
+    run_job("early", NS_PER_DAY, LOCK_HAS_RUN, 0);
+    world.now_ns += NS_PER_S;
+    run_job("next", NS_PER_DAY, LOCK_OK, 0);
+    world.is_old = true;
+    run_job("old", NS_PER_DAY, LOCK_FAILED, 0);
+}
+
+Test(lock_periods, are_used_up_by_a_holder_that_dies_but_not_by_a_lost_answer)
+{
+    holder.period_ns = NS_PER_DAY;
+    world.loses_answer = true;
+    expect_acquire(&holder, NEVER, LOCK_NO_ANSWER, 0);
+    expect_acquire(&holder, NEVER, LOCK_OK, 0);
+    world.now_ns += 2 * LEASE_NS;
+    run_job("other", NS_PER_DAY, LOCK_HAS_RUN, 0);
 }

@@ -1,0 +1,105 @@
+/* Walks /proc (lock_descendants.h). That may belong to an outer namespace, so its numbers are never given to kill. */
+#include "lock_descendants.h"
+#include "wire/posix/clock.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum sweep_kind { SWEEP_SESSION, SWEEP_ALL, SWEEP_NAMING };
+
+struct sweep {
+    enum sweep_kind kind;
+    int signal;
+    char session[16];
+    unsigned found;
+    unsigned refused;
+};
+
+/* Reads "ID (NAME) STATE PARENT GROUP SESSION", and leaves the first two in `text`. Returns the state; 0 on failure. */
+static char read_stat(int process, char text[256], char session[16])
+{
+    char state = 0;
+    const int file = openat(process, "stat", O_RDONLY | O_CLOEXEC);
+    const ssize_t size = read(file, text, 255);
+    (void)close(file);
+    text[size > 0 ? size : 0] = '\0';
+    char *name_end = strrchr(text, ')');
+    if (name_end != NULL && sscanf(name_end, ") %c %*s %*s %15s", &state, session) == 2) {
+        name_end[1] = '\0';
+    }
+    return state;
+}
+
+static void visit_process(const char *id, struct sweep *sweep)
+{
+    char text[256];
+    char session[16] = "";
+    (void)snprintf(text, sizeof text, "/proc/%s", id);
+    const int process = open(text, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const char state = read_stat(process, text, session);
+    if (strcmp(id, "self") == 0) {
+        memcpy(sweep->session, session, sizeof session);
+    } else if (state != 0 && (sweep->kind != SWEEP_SESSION || strcmp(session, sweep->session) == 0)) {
+        const bool is_refused = syscall(SYS_pidfd_send_signal, process, sweep->signal, NULL, 0) != 0 && errno == EPERM;
+        sweep->found++;
+        sweep->refused += is_refused;
+        if (sweep->kind == SWEEP_NAMING && state != 'Z') {
+            (void)fprintf(stderr, "raftctl lock: process %s cannot be killed: %s\n", text,
+                          is_refused ? "it belongs to another user" : "it is still in a system call, or exiting");
+        }
+    }
+    (void)close(process);
+}
+
+/* A parent comes first, so that a script cannot go on to its next step. */
+static void visit_tree(const char *id, struct sweep *sweep)
+{
+    char text[48];
+    glob_t lists = {.gl_pathc = 0};
+    visit_process(id, sweep);
+    (void)snprintf(text, sizeof text, "/proc/%s/task/*/children", id);
+    (void)glob(text, GLOB_NOSORT, NULL, &lists);
+    for (size_t i = 0; i < lists.gl_pathc; i++) {
+        FILE *list = fopen(lists.gl_pathv[i], "re");
+        if (list != NULL) {
+            while (fscanf(list, "%15s", text) == 1) {
+                visit_tree(text, sweep);
+            }
+            (void)fclose(list);
+        }
+    }
+    globfree(&lists);
+}
+
+unsigned lock_signal_session(int number)
+{
+    struct sweep sweep = {.kind = SWEEP_SESSION, .signal = number};
+    visit_tree("self", &sweep);
+    return sweep.found;
+}
+
+/* A process that a walk has missed becomes a child of this one when its parent dies, and the next walk finds it. */
+void lock_kill_descendants(pid_t group)
+{
+    siginfo_t child;
+    const uint64_t until_ns = clock_now_ns(CLOCK_MONOTONIC) + NS_PER_S;
+    if (waitid(P_PGID, (id_t)group, &child, WEXITED | WNOHANG | WNOWAIT) == 0) { /* or its number may be another's */
+        (void)kill(-group, SIGKILL);
+    }
+    for (struct sweep sweep = {.found = 1}; sweep.found > sweep.refused && clock_now_ns(CLOCK_MONOTONIC) < until_ns;) {
+        sweep = (struct sweep){.kind = SWEEP_ALL, .signal = SIGKILL};
+        visit_tree("self", &sweep);
+        (void)usleep(sweep.found > 0 ? 500 : 0);
+        while (waitpid(-1, NULL, WNOHANG) > 0) {
+        }
+    }
+    visit_tree("self", &(struct sweep){.kind = SWEEP_NAMING, .signal = SIGKILL});
+}

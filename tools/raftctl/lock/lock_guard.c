@@ -1,0 +1,189 @@
+/* Starts the command, passes signals on to it, and ends it (lock_guard.h). */
+#include "lock_guard.h"
+#include "lock_descendants.h"
+#include "wire/posix/clock.h"
+#include "wire/posix/min_max.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/timerfd.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define NAME           "lock-guard"
+#define EXIT_NOT_FOUND 127
+
+/* If the guard gets a signal within this time of raftctl, all processes have got it, as from systemd. */
+#define TOGETHER_NS (100 * NS_PER_MS)
+
+struct guard {
+    struct lock_job *job;
+    int signals;
+    uint64_t end_ns;
+    bool is_stopping; /* the grace period has begun, and no renewal counts any more */
+    uint64_t ordered; /* these two have a bit for each recent signal */
+    uint64_t received;
+    uint64_t pass_at_ns;
+};
+
+static _Noreturn void run_command(const struct lock_job *job, pid_t guard)
+{
+    const int self = getpid();
+    const bool was_typed = getpgid(job->raftctl) == job->raftctl && isatty(STDIN_FILENO) && isatty(STDOUT_FILENO);
+    (void)setpgid(0, 0);
+    (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* in case raftctl and the guard are both killed */
+    if (getppid() != guard || write(job->socket, &self, sizeof self) != sizeof self) {
+        _exit(LOCK_EXIT_CANNOT_RUN);
+    }
+    if (was_typed) {
+        (void)lock_job_pass_terminal(job, job->raftctl, self);
+    }
+
+    lock_job_unblock(job);
+    (void)execvp(job->words[0], job->words);
+    const int error = errno;
+    (void)send(job->socket, &(int){LOCK_NOT_RUN}, sizeof(int), MSG_NOSIGNAL);
+    (void)fprintf(stderr, "raftctl lock: cannot run %s: %s\n", job->words[0], strerror(error));
+    _exit(error == ENOENT ? EXIT_NOT_FOUND : LOCK_EXIT_CANNOT_RUN);
+}
+
+/* A signal that is meant for raftctl by its name, as from `pkill -f`, must leave the guard to its work. */
+static void replace_arguments(char **words)
+{
+    while (words[1] != NULL) {
+        words++;
+    }
+    (void)strncpy(program_invocation_name, NAME, (size_t)(strchr(*words, '\0') - program_invocation_name));
+}
+
+static void pass_signal(const struct lock_job *job, int number)
+{
+    if (!job->has_status) {
+        (void)kill(-job->group, number);
+    } else { /* a shell's background processes ignore these two */
+        (void)lock_signal_session(number == SIGINT || number == SIGQUIT ? SIGTERM : number);
+    }
+}
+
+static void note_signal(struct guard *guard, uint64_t *set, uint64_t number)
+{
+    const uint64_t bit = number != SIGCHLD && number < 64 ? UINT64_C(1) << number : 0;
+    if ((bit & ~(guard->ordered | guard->received)) != 0) {
+        guard->pass_at_ns = clock_now_ns(CLOCK_BOOTTIME) + TOGETHER_NS;
+    }
+    *set |= bit;
+}
+
+/* Returns false if raftctl has closed the socket. */
+static bool take_orders(struct guard *guard)
+{
+    struct signalfd_siginfo received;
+    struct lock_order order;
+    ssize_t size = 0;
+    while (read(guard->signals, &received, sizeof received) == sizeof received) {
+        note_signal(guard, &guard->received, received.ssi_signo);
+    }
+    while ((size = recv(guard->job->socket, &order, sizeof order, MSG_DONTWAIT)) == sizeof order) {
+        guard->end_ns = order.end_ns != 0 && !guard->is_stopping ? order.end_ns : guard->end_ns;
+        if (order.signal == SIGTSTP || order.signal == SIGCONT) {
+            pass_signal(guard->job, (int)order.signal); /* their order matters */
+        } else if (order.signal != 0) {
+            note_signal(guard, &guard->ordered, order.signal);
+        }
+    }
+    return size < 0 && errno == EAGAIN;
+}
+
+static void pass_signals(struct guard *guard)
+{
+    for (int number = 1; number < 64; number++) {
+        if (((guard->ordered & ~guard->received) >> number & 1) != 0) {
+            pass_signal(guard->job, number);
+        }
+    }
+    guard->ordered = guard->received = 0;
+    guard->pass_at_ns = UINT64_MAX;
+}
+
+/* Returns whether the job has a process left. During the grace period, all of them get their time. */
+static bool reap_children(struct guard *guard)
+{
+    struct lock_job *job = guard->job;
+    int status = 0;
+    pid_t child = 0;
+    while ((child = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0) {
+        if (child == job->group && !job->has_status) {
+            job->has_status = !WIFSTOPPED(status);
+            (void)send(job->socket, &status, sizeof status, MSG_DONTWAIT);
+            (void)kill(job->raftctl, SIGCHLD);
+            if (job->has_status && status != 0 && !guard->is_stopping) {
+                lock_kill_descendants(job->group);
+            }
+        }
+    }
+    return child == 0 && (!job->has_status || guard->is_stopping || lock_signal_session(0) > 0);
+}
+
+/* Returns whether the job has ended in time. */
+static bool watch_job(struct guard *guard, int timer)
+{
+    struct lock_job *job = guard->job;
+    struct pollfd files[] = {{job->socket, POLLIN, 0}, {guard->signals, POLLIN, 0}, {timer, POLLIN, 0}};
+    while (take_orders(guard)) {
+        const bool runs = reap_children(guard);
+        const uint64_t now_ns = clock_now_ns(CLOCK_BOOTTIME);
+        if (!runs || now_ns >= guard->end_ns) {
+            return !guard->is_stopping && now_ns < guard->end_ns;
+        }
+        if (now_ns >= guard->end_ns - job->grace_ns && !guard->is_stopping) {
+            guard->is_stopping = true;
+            (void)lock_signal_session(SIGTERM);
+        }
+        if (now_ns >= guard->pass_at_ns) {
+            pass_signals(guard);
+        }
+
+        /* No signal says that a process has left the session. */
+        const uint64_t due_ns = dgraft_min(guard->end_ns - (guard->is_stopping ? 0 : job->grace_ns), guard->pass_at_ns);
+        (void)timerfd_settime(timer, TFD_TIMER_ABSTIME, &(struct itimerspec){.it_value = timespec_of_ns(due_ns)}, NULL);
+        (void)poll(files, 3, job->has_status ? 100 : -1);
+    }
+    return false;
+}
+
+void lock_guard_run(struct lock_job *job)
+{
+    sigset_t all;
+    (void)sigfillset(&all);
+    (void)sigprocmask(SIG_SETMASK, &all, NULL);
+    (void)prctl(PR_SET_NAME, NAME);
+    (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
+
+    struct lock_order order;
+    char fence[24];
+    const pid_t self = getpid();
+    const int timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC);
+    const int signals = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
+    if (timer < 0 || signals < 0 || read(job->socket, &order, sizeof order) != sizeof order ||
+        snprintf(fence, sizeof fence, "%ju", (uintmax_t)order.fence) < 0 || setenv("DGRAFT_FENCE", fence, 1) != 0 ||
+        clock_now_ns(CLOCK_BOOTTIME) >= order.end_ns || (job->group = fork()) < 0) {
+        _exit(EXIT_FAILURE);
+    }
+    if (job->group == 0) {
+        run_command(job, self);
+    }
+
+    (void)setpgid(job->group, job->group); /* as the child does, because either may run first */
+    replace_arguments(job->words);
+    if (watch_job(&(struct guard){job, signals, order.end_ns, .pass_at_ns = UINT64_MAX}, timer)) {
+        _exit(EXIT_SUCCESS);
+    }
+    lock_kill_descendants(job->group);
+    _exit(EXIT_FAILURE);
+}
