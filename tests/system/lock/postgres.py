@@ -3,17 +3,18 @@
 it. None of its commits may follow the second primary's first one."""
 
 import os
-import shutil
 import signal
 import subprocess
+import sys
 import unittest
 from pathlib import Path
 
-from harness import HOST, PATIENCE, Process, run, until
+from harness import PATIENCE, Process, run, until, use_own_namespace
 from lock_rig import RAFTCTL, LockCase, descendants
 
 PROGRAMS = max(Path("/usr/lib/postgresql").glob("*/bin"))
-USER = ["setpriv", "--reuid", "nobody", "--regid", "nogroup", "--clear-groups"] if os.geteuid() == 0 else []
+USER = ["setpriv", "--reuid", "nobody", "--regid", "nogroup", "--clear-groups"]
+GROUP = 7001  # of the first holder, by which its datagrams are dropped
 SCHEMA = """create table commits (at timestamptz);
     create procedure work() language plpgsql as $$ begin loop
         insert into commits values (clock_timestamp()); commit;
@@ -38,18 +39,15 @@ class Postgres(LockCase):
         for name in "old", "new":
             run(*USER, PROGRAMS / "initdb", "--no-sync", "--locale", "C", self.file(name), cwd="/")
 
-        # The first holder reaches the cluster only through this relay.
-        relay = site.spawn("relay", shutil.which("socat"), f"TCP-LISTEN:7100,bind={HOST},reuseaddr,fork", f"TCP:{site.at[1]}",
-                           start_new_session=True)
-        self.addCleanup(os.killpg, relay.pid, signal.SIGKILL)
         lock = RAFTCTL, "lock", "primary", "--lease", 6, *options
-        holder = site.spawn("old", *lock, "--servers", f"tcp://{HOST}:7100", "--", *self.server("old"))
+        holder = site.spawn("old", "setpriv", "--regid", GROUP, "--clear-groups", "--pdeathsig", "KILL", *lock, "--",
+                            *self.server("old"))
         self.ask("old", SCHEMA)
         site.enter_context(Process(*self.psql("old", "call work()"), cwd="/", stderr=subprocess.DEVNULL))
         until("commits", lambda: int(self.ask("old", "select count(*) from commits")) > 10)
         site.spawn("new", *lock, "--", *self.server("new"))
 
-        fault(holder, relay)
+        fault(holder)
         first = float(self.ask("new", "create table commits as select now() as at; select extract(epoch from at) "
                                       "from commits").split()[-1])
         self.ask("new", "select 1 from pg_sleep(1)")
@@ -63,27 +61,31 @@ class Postgres(LockCase):
         print(f"{self.id()}: the last commit came {first - last:.2f} s before the new primary's first")
         self.assertLess(last, first)
 
-    def setUp(self):
-        super().setUp()
-        self.site.nodes[1].stop()
-        self.site.start(1, "--listen", f"udp+tcp://{self.site.at[1]}")
+    def cut_off(self, holder):
+        run("nft", f"table inet cut {{ chain out {{ type filter hook output priority 0; meta skgid {GROUP} drop; }}; }}")
+        self.addCleanup(run, "nft", "delete table inet cut")
 
     def test_a_partition(self):
-        self.fail_over(lambda holder, relay: os.killpg(relay.pid, signal.SIGSTOP), 75)
+        self.fail_over(self.cut_off, 75)
 
     def test_a_partition_with_grace(self):
-        self.fail_over(lambda holder, relay: os.killpg(relay.pid, signal.SIGSTOP), 75, "--grace", 2)
+        self.fail_over(self.cut_off, 75, "--grace", 2)
         self.assertIn("received smart shutdown request", self.site.log("old"))
 
     def test_a_killed_postmaster(self):
-        self.fail_over(lambda holder, relay: os.kill(descendants(holder.pid)[1], signal.SIGKILL), 137)
+        self.fail_over(lambda holder: os.kill(descendants(holder.pid)[1], signal.SIGKILL), 137)
 
     def test_a_killed_raftctl(self):
-        self.fail_over(lambda holder, relay: holder.kill(), -signal.SIGKILL)
+        self.fail_over(lambda holder: holder.kill(), -signal.SIGKILL)
 
     def test_a_suspended_raftctl(self):
-        self.fail_over(lambda holder, relay: holder.pause(), 75)
+        self.fail_over(lambda holder: holder.pause(), 75)
 
 
 if __name__ == "__main__":
+    if os.geteuid() != 0:
+        print("this needs root, to run processes as other users")
+        sys.exit(77)
+    use_own_namespace("net", "ip", "link", "set", "lo", "up")
+    run("ip", "link", "set", "lo", "up")
     unittest.main()

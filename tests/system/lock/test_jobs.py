@@ -49,6 +49,10 @@ class Jobs(LockCase):
         self.assertEqual(holder.stop(), 0)
         self.assertEqual((runs(grouped), runs(daemon)), (False, True))
 
+    def test_a_failed_jobs_logger_gets_a_moment(self):
+        self.lock("a", "--grace", 120, "--", "sh", "-c", "(sleep 0.2; touch logged) & exit 1", code=1)
+        self.assertTrue(self.file("logged").exists())
+
     def test_grace_comes_first_and_the_kill_follows_while_raftctl_is_stopped(self):
         self.assertIn("a third", self.lock("a", "--lease", 3, "--grace", 1.1, "--", "true", code=2))
         stubborn = """sh -c 'trap "touch warned" TERM; echo $$ >pid; touch began; while :; do sleep 0.01; done' & wait"""

@@ -22,6 +22,9 @@
 /* If the guard gets a signal within this time of raftctl, all processes have got it, as from systemd. */
 #define TOGETHER_NS (100 * NS_PER_MS)
 
+/* After the command has failed, its logger or a server that is stopping gets this long, or the grace period. */
+#define LINGER_NS NS_PER_S
+
 struct guard {
     struct lock_job *job;
     int signals;
@@ -30,6 +33,7 @@ struct guard {
     uint64_t ordered; /* these two have a bit for each recent signal */
     uint64_t received;
     uint64_t pass_at_ns;
+    uint64_t kill_at_ns; /* UINT64_MAX unless the command has failed */
 };
 
 static _Noreturn void run_command(const struct lock_job *job, pid_t guard)
@@ -123,9 +127,15 @@ static bool reap_children(struct guard *guard)
             (void)send(job->socket, &status, sizeof status, MSG_DONTWAIT);
             (void)kill(job->raftctl, SIGCHLD);
             if (job->has_status && status != 0 && !guard->is_stopping) {
-                lock_kill_descendants(job->group);
+                guard->kill_at_ns = clock_now_ns(CLOCK_BOOTTIME) + dgraft_max(LINGER_NS, job->grace_ns);
             }
         }
+    }
+
+    if (child == 0 && guard->kill_at_ns != UINT64_MAX &&
+        (clock_now_ns(CLOCK_BOOTTIME) >= guard->kill_at_ns || lock_signal_session(0) == 0)) {
+        lock_kill_descendants(job->group);
+        guard->kill_at_ns = UINT64_MAX;
     }
     return child == 0 && (!job->has_status || guard->is_stopping || lock_signal_session(0) > 0);
 }
@@ -181,7 +191,8 @@ void lock_guard_run(struct lock_job *job)
 
     (void)setpgid(job->group, job->group); /* as the child does, because either may run first */
     replace_arguments(job->words);
-    if (watch_job(&(struct guard){job, signals, order.end_ns, .pass_at_ns = UINT64_MAX}, timer)) {
+    if (watch_job(&(struct guard){job, signals, order.end_ns, .pass_at_ns = UINT64_MAX, .kill_at_ns = UINT64_MAX},
+                  timer)) {
         _exit(EXIT_SUCCESS);
     }
     lock_kill_descendants(job->group);

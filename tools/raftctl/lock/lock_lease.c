@@ -179,8 +179,13 @@ enum lock_result lock_lease_acquire(struct lock_lease *lock, uint64_t give_up_ns
             continue;
         }
 
-        lock->ran_ms = lock->period_ns != 0 ? lock->cluster.time_ms : lock->ran_before_ms;
-        const enum lock_answer answer = put_value(lock, lock->lease_ns, &lock->fence, until_ns);
+        /* A second put uses up the period, so a contender that gives up during an outage has not done that. */
+        lock->ran_ms = lock->ran_before_ms;
+        enum lock_answer answer = put_value(lock, lock->lease_ns, &lock->fence, until_ns);
+        if (answer == LOCK_DONE && lock->period_ns != 0 && lock_store_now_ns() <= lock->sent_ns + lock->lease_ns / 2) {
+            lock->ran_ms = lock->cluster.time_ms;
+            answer = put_value(lock, lock->lease_ns, NULL, request_end_ns(UINT64_MAX));
+        }
         if (answer == LOCK_DIFFERS) {
             continue;
         }

@@ -278,7 +278,8 @@ Test(lock_periods, are_used_up_by_a_holder_that_dies_but_not_by_a_lost_answer)
     holder.period_ns = NS_PER_DAY;
     world.loses_answer = true;
     expect_acquire(&holder, NEVER, LOCK_NO_ANSWER, 0);
-    expect_acquire(&holder, NEVER, LOCK_OK, 0);
+    contender.period_ns = NS_PER_DAY;
+    expect_acquire(&contender, NEVER, LOCK_OK, 17);
     world.now_ns += 2 * LEASE_NS;
     run_job("other", NS_PER_DAY, LOCK_HAS_RUN, 0);
 }
