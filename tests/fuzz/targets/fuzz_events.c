@@ -35,6 +35,14 @@ static void decode_request(const uint8_t *bytes, size_t size)
     }
 }
 
+static void decode_present(const uint8_t *bytes, size_t size)
+{
+    struct feed_present present;
+    if (dgraft_feed_present_decode(bytes, size, &present)) {
+        require(present.earliest.position.term <= present.term && strlen(present.program) < sizeof present.program);
+    }
+}
+
 static void refuse(struct client_request *request, uint64_t reason, const uint8_t *text, size_t size)
 {
     const struct dgraft_client_answer answer = {.index = reason, .payload = text, .payload_bytes = (uint32_t)size};
@@ -57,6 +65,7 @@ static bool take_step(struct kv_watch *watch, struct input *input)
     free(dgraft_client_watch_encode(watch, &request));
     if (kind == 0) {
         decode_request(bytes, sized.left);
+        decode_present(bytes, sized.left);
     } else if (kind == 1) {
         refuse(&request, number, bytes, sized.left);
     }

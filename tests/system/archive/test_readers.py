@@ -52,7 +52,8 @@ class Readers(ArchiveCase):
 
         folder = site.folders()[0]
         folder.rename(folder.with_name("2020" + folder.name[4:]))
-        self.assertRegex(site.restore("ahead", site.archive, "--to", between), f"--to ({last}|{last + 1}) includes them")
+        said = site.restore("ahead", site.archive, "--to", between)
+        self.assertRegex(said, f"--to ({last}|{last + 1}) includes them")
 
     def test_max_age_reads_only_the_newest_folder(self):
         site = self.site

@@ -44,7 +44,7 @@ class LockCase(unittest.TestCase):
         """Returns a holder whose script has made the file `began`. A short lease may end before that."""
         self.file("began").unlink(missing_ok=True)
         while not self.file("began").exists():
-            holder = self.site.spawn("holder", RAFTCTL, "lock", name, "--lease", "1h", *options, "--", "sh", "-c", script,
-                                     argument)
+            holder = self.site.spawn("holder", RAFTCTL, "lock", name, "--lease", "1h", *options, "--", "sh", "-c",
+                                     script, argument)
             until("the job", lambda: self.file("began").exists() or holder.poll() == 75)
         return holder

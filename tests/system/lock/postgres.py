@@ -62,7 +62,8 @@ class Postgres(LockCase):
         self.assertLess(last, first)
 
     def cut_off(self, holder):
-        run("nft", f"table inet cut {{ chain out {{ type filter hook output priority 0; meta skgid {GROUP} drop; }}; }}")
+        rule = f"type filter hook output priority 0; meta skgid {GROUP} drop;"
+        run("nft", f"table inet cut {{ chain out {{ {rule} }}; }}")
         self.addCleanup(run, "nft", "delete table inet cut")
 
     def test_a_partition(self):

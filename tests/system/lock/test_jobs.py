@@ -55,7 +55,7 @@ class Jobs(LockCase):
 
     def test_grace_comes_first_and_the_kill_follows_while_raftctl_is_stopped(self):
         self.assertIn("a third", self.lock("a", "--lease", 3, "--grace", 1.1, "--", "true", code=2))
-        stubborn = """sh -c 'trap "touch warned" TERM; echo $$ >pid; touch began; while :; do sleep 0.01; done' & wait"""
+        stubborn = """sh -c 'trap "touch warned" TERM; echo $$ >pid; touch began; while :; do sleep .01; done' & wait"""
         holder = self.hold("a", stubborn, "--lease", 1.5, "--grace", 0.5)
         holder.pause()
         until("the kill", lambda: not runs(int(self.file("pid").read_text())))
@@ -92,8 +92,8 @@ class Jobs(LockCase):
             self.assertEqual(container.wait(PATIENCE), 128 + number)
 
         # Its /proc has the numbers of the outer namespace.
-        script = f"{RAFTCTL} lock b --lease 1h -- sh -c 'exec 9>judge; flock 9; setsid sleep 1000 & exit 1'; flock -n judge true"
-        run(*apart, "sh", "-c", script, cwd=self.site.directory)
+        script = f"{RAFTCTL} lock b --lease 1h -- sh -c 'exec 9>judge; flock 9; setsid sleep 1000 & exit 1'"
+        run(*apart, "sh", "-c", script + "; flock -n judge true", cwd=self.site.directory)
 
     @unittest.skipUnless(os.geteuid() == 0, "it changes users")
     def test_another_users_process_is_named(self):
@@ -119,7 +119,7 @@ class Contenders(LockCase):
     def test_a_hand_over_takes_two_entries(self):
         holder = self.hold("a", "touch began; exec sleep 1000")
         waiters = [self.site.spawn("waiter", RAFTCTL, "lock", "a", "--lease", "1h", "--", "true") for _ in range(12)]
-        until("their sessions", lambda: self.site.raftctl("log", "n1", "--key", "a", code=None).count("put a") > len(waiters))
+        until("their first puts", lambda: self.site.raftctl("log", "n1", code=None).count("put a") > len(waiters))
         holder.terminate()
         self.assertEqual({waiter.wait(PATIENCE) for waiter in waiters}, {0})
         self.site.nodes[1].stop()
@@ -129,7 +129,8 @@ class Contenders(LockCase):
         site = self.site
         site.raftctl("backup", "backup", "--timeout", PATIENCE)
         site.nodes[1].stop()
-        site.raftctl("restore", "n2", "--from", "backup", "--cluster", "again", "--node", 1, "--members", member_list(1))
+        site.raftctl("restore", "n2", "--from", "backup", "--cluster", "again", "--node", 1, "--members",
+                     member_list(1))
         began = time.monotonic()
         site.start(2)
         site.raftctl("lock", "a", "--lease", 2, "--", "true")
