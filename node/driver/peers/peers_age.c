@@ -38,11 +38,11 @@ void dgraft_peers_watch_age(struct peers *peers)
     }
 }
 
-/* A node that has joined knows a restored cluster only by its indexes. */
+/* When the initial members are gone, only the indexes show a restore. */
 static bool was_restored(const struct peers *peers)
 {
-    const struct admission_state *admission = &peers->admission;
-    return admission->origin != 0 || admission->inherited != 0 || peers->base->commit >= DGRAFT_RESTORE_SKIP_DEFAULT;
+    return peers->admission.inherited != 0 || peers->base->commit >= DGRAFT_RESTORE_SKIP_DEFAULT ||
+           dgraft_peers_know_restored_member(peers);
 }
 
 /* The log's time may jump ahead, so it counts only for an entry that is older than this process. */

@@ -7,7 +7,7 @@ import time
 import unittest
 from pathlib import Path
 
-from harness import PATIENCE, member_list, run, until
+from harness import PATIENCE, address, member_list, run, until
 from lock_rig import RAFTCTL, LockCase, descendants, runs
 
 # One child has a group of its own, and one has a session of its own. `began` appears when both do.
@@ -49,6 +49,17 @@ class Jobs(LockCase):
         self.assertEqual(holder.stop(), 0)
         self.assertEqual((runs(grouped), runs(daemon)), (False, True))
 
+    def test_a_signal_reaches_the_groups_that_the_command_leaves(self):
+        holder = self.hold("a", 'trap "exit 0" TERM; timeout 1000 sh -c "touch began; exec sleep 1000" & wait')
+        self.assertEqual(holder.stop(), 0)
+
+    def test_it_refuses_to_run_without_proc(self):
+        apart = ["unshare", "--mount", *([] if os.geteuid() == 0 else ["--map-root-user"]), "sh", "-c"]
+        hide = "mount -t tmpfs none /proc/$$/task"
+        if run(*apart, hide, code=None):
+            self.skipTest("no mount namespace can be made")
+        self.assertIn("needs /proc", run(*apart, f"{hide}; exec {RAFTCTL} lock a -- true", code=None))
+
     def test_a_failed_jobs_logger_gets_a_moment(self):
         self.lock("a", "--grace", 120, "--", "sh", "-c", "(sleep 0.2; touch logged) & exit 1", code=1)
         self.assertTrue(self.file("logged").exists())
@@ -65,7 +76,8 @@ class Jobs(LockCase):
     def test_a_job_gets_each_signal_once(self):
         holder = self.hold("a", 'exec python3 -c "$0"', argument=COUNTER)
         guard, job = descendants(holder.pid)
-        self.assertEqual(Path(f"/proc/{guard}/cmdline").read_text().rstrip("\0"), "lock-guard")
+        until("its new name", lambda: set(Path(f"/proc/{guard}/cmdline").read_text().split("\0")) == {"lock-guard", ""})
+        self.assertFalse(RAFTCTL.samefile(f"/proc/{guard}/exe"))
         holder.terminate()
         until("the signal", lambda: "term" in holder.log())
 
@@ -125,18 +137,33 @@ class Contenders(LockCase):
         self.site.nodes[1].stop()
         self.assertEqual(self.site.raftctl("log", "n1", "--key", "a").count("put a"), 2 + 3 * len(waiters))
 
+    def test_a_full_store_hands_over_a_lock_of_0_10_0(self):
+        site = self.site
+        site.raftctl("put", "a", '{"raftctl_lock":1,"holder":"old","beat":1,"lease_ms":0,"time_ms":0}')
+        run(RAFTCTL, "put", "large", "--timeout", PATIENCE, input="x" * 2**20)
+        site.nodes[1].stop()
+        site.start(1, "--store-mib", 1)
+        self.assertIn("full", self.lock("b", "--", "true", code=1))
+        self.lock("a", "--", "true")
+
     def test_a_restored_cluster_waits_for_one_lease(self):
         site = self.site
         site.raftctl("backup", "backup", "--timeout", PATIENCE)
         site.nodes[1].stop()
-        site.raftctl("restore", "n2", "--from", "backup", "--cluster", "again", "--node", 1, "--members",
-                     member_list(1))
+        site.raftctl("restore", "n3", "--from", "backup", "--cluster", "again", "--node", 1, "--members",
+                     member_list(1), "--skip", 0)
         began = time.monotonic()
-        site.start(2)
+        site.start(3)
         site.raftctl("lock", "a", "--lease", 2, "--", "true")
         self.assertGreater(time.monotonic() - began, 2)
 
-        waiter = site.spawn("waiter", RAFTCTL, "lock", "b", "--lease", "1h", "--no-wait", "--", "true")
+        # A member that has joined since then knows it, too.
+        until("its directory", lambda: site.raftctl("format", "n2", "--node", 2, "--join", site.at[1]),
+              despite=AssertionError)
+        site.start(2, "--listen", address(2))
+        until("its addition", lambda: site.raftctl("member", "add", f"2={address(2)}"), despite=AssertionError)
+        until("its election", lambda: site.raftctl("transfer", 2), despite=AssertionError)
+        waiter = site.spawn("waiter", RAFTCTL, "lock", "b", "--lease", "1h", "--servers", address(2), "--", "true")
         until("its message", lambda: "restore" in waiter.log())
         self.lock("a", "--", "true")
 

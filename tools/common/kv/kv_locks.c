@@ -9,6 +9,8 @@
 #define HEAD     "{\"raftctl_lock\":1,"
 #define RELEASED "\"lease_ms\":0,"
 
+#define VALUE_BYTES_MAX 512u
+
 static bool is_lock(const uint8_t *value, uint32_t bytes)
 {
     return bytes >= sizeof HEAD && memcmp(value, HEAD, sizeof HEAD - 1) == 0;
@@ -42,6 +44,11 @@ static bool is_new(const struct context *context)
     const struct dgraft_session_head head = {context->name.client, context->name.sequence};
     const struct session_done *done = NULL;
     return dgraft_sessions_look_at(sessions, applied, &head, &done) == SESSION_FRESH;
+}
+
+bool kv_locks_has_room(const uint8_t *value, uint32_t bytes, const struct kv_command *put)
+{
+    return is_lock(value, bytes) && put->value_bytes <= VALUE_BYTES_MAX;
 }
 
 bool kv_locks_would_break(const struct context *context)

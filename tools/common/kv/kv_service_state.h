@@ -66,6 +66,9 @@ struct kv_service {
 
 /* kv_locks.c */
 
+/* Returns whether a put may replace this value even in a full store. */
+bool kv_locks_has_room(const uint8_t *value, uint32_t bytes, const struct kv_command *put);
+
 /* Returns whether an unconditional change would let the next contender run beside a lock's holder. */
 bool kv_locks_would_break(const struct context *context);
 

@@ -1,4 +1,5 @@
 /* raftctl lock: runs a command while it holds a lock. lock_lease.h has the protocol, and lock_job.h the processes. */
+#include "lock_descendants.h"
 #include "lock_job.h"
 #include "lock_lease.h"
 #include "tools/common/cli/cli_escape.h"
@@ -40,8 +41,8 @@ static const struct argp_option options[] = {
     {"lease", OPTION_LEASE, "SECONDS", 0,
      "How long the lock lasts without a renewal, which is sent every third of this time (100ms to 1d; default: 10s)",
      0},
-    {"grace", OPTION_GRACE, "DURATION", 0, "Send SIGTERM this long before the lease would end (at most a third of it)",
-     0},
+    {"grace", OPTION_GRACE, "DURATION", 0,
+     "Send SIGTERM to the command's process group this long before the lease would end (at most a third of it)", 0},
     {"once-per", OPTION_ONCE_PER, "DURATION", 0,
      "Give up at once if a job with this option has begun within that time, by the cluster's clock (up to 400d)", 0},
     {"no-wait", 'n', NULL, 0, "Give up at once if the lock is held", 0},
@@ -104,23 +105,26 @@ const struct argp command_lock_argp = {
         "larger for each later holder."
         "\vWithout --timeout and --no-wait it waits for ever, also for the cluster, and in no fixed order. If the "
         "holder has been silent for longer than its lease, even these options wait for one more lease, and then "
-        "take the lock.\n\n"
+        "take the lock. They also wait out the first lease of a restored cluster, so give all contenders the same "
+        "--lease.\n\n"
         "COMMAND runs in its own process group, which gets raftctl's signals. The lock is held while any process that "
         "it has started runs, except daemons that have left the session. All of them, daemons included, are killed if "
-        "raftctl is killed or cannot renew the lease in time, as after Ctrl-Z. They are also killed if COMMAND fails "
-        "or dies by a signal, within a second or the time of --grace; so let a wrapper script `exec` its server. "
-        "Another user's processes cannot be killed, and are named. A write may already be under way: let the resource "
-        "refuse a lower DGRAFT_FENCE than it has seen.\n\n"
-        "Give all contenders the same --lease: a restored cluster grants no lock for that long. raftd refuses a put "
-        "or delete of a held lock's key, unless it has a condition.\n\n"
+        "raftctl is killed or cannot renew the lease in time, as after Ctrl-Z or when the cluster's disks are full. "
+        "They are also killed if COMMAND fails or dies by a signal, after at most a second, or a longer --grace; so "
+        "let a wrapper script `exec` its server.\n\n"
+        "Another user's processes get no signal, and are named if they should be killed. Never send SIGKILL to both "
+        "raftctl and its child lock-guard, which does the killing. A write may already be under way: let the resource "
+        "refuse a lower DGRAFT_FENCE than it has seen. raftd refuses a put or delete of a held lock's key, unless it "
+        "has a condition.\n\n"
         "Make --once-per shorter than the time between two runs, such as 20h for a daily job. A job uses up the period "
-        "even if it fails. To run it again, omit the option, or delete the key.\n\n"
+        "even if it fails, or if raftctl is ended or cut off in the moment before it starts. To run it again, omit the "
+        "option.\n\n"
         "Exit code: that of COMMAND, or 128 plus its signal; 1 refused or unreachable, 2 misuse, 3 the lock is "
         "held or the job has run, 75 the lock was lost or --grace has begun, 126 COMMAND cannot be run, 127 it was not "
         "found.\n\n"
         "Examples:\n"
         "  raftctl lock nightly --servers 127.0.0.1:7001 -- printenv DGRAFT_FENCE\n"
-        "  raftctl lock report --once-per 20h --conflict-exit-code 0 --servers 127.0.0.1:7001 -- sleep 0.1",
+        "  raftctl lock report --once-per 20h --servers 127.0.0.1:7001 -- date",
     .children = children};
 
 static void report(const struct lock_lease *lock, const char *what, const char *why)
@@ -131,12 +135,12 @@ static void report(const struct lock_lease *lock, const char *what, const char *
                   cli_escape_text(why, reason, sizeof reason));
 }
 
-static void report_dead_holder(const struct lock_lease *lock, uint64_t wait_ns, const char *holder)
+static void report_wait(const struct lock_lease *lock, uint64_t wait_ns, const char *holder)
 {
     char what[128];
-    (void)snprintf(what, sizeof what, "will be taken over in %.1f s, unless its silent holder renews it",
-                   (double)wait_ns / NS_PER_S);
-    report(lock, what, holder);
+    (void)snprintf(what, sizeof what, "will be taken over in %.1f s%s", (double)wait_ns / NS_PER_S,
+                   holder != NULL ? ", unless its silent holder renews it" : "");
+    report(lock, what, holder != NULL ? holder : "the cluster was restored, and an earlier holder may still run");
 }
 
 static bool name_holder(char holder[LOCK_HOLDER_BYTES])
@@ -179,7 +183,7 @@ static bool acquire_lock(struct lock_lease *lock, const struct arguments *argume
         report(lock, "is held by another process", lock->rival);
     } else if (result == LOCK_HAS_RUN && *exit_code != EXIT_SUCCESS) {
         char time[CLI_RFC3339_BYTES];
-        report(lock, "has begun its job within --once-per", cli_rfc3339(lock->ran_before_ms * NS_PER_MS, time));
+        report(lock, "was taken for a job within --once-per", cli_rfc3339(lock->ran_before_ms * NS_PER_MS, time));
     } else if (result == LOCK_NOT_A_LOCK) {
         report(lock, "is not a lock", "the key has another value, which is unchanged; choose another name");
     } else if (result == LOCK_NO_ANSWER || result == LOCK_FAILED) {
@@ -240,7 +244,9 @@ static int run_locked(struct lock_lease *lock, struct lock_job *job)
     if (!job->has_ended_in_time) {
         const char *why = lock->store->why[0] != '\0' ? lock->store->why
                                                       : "no renewal was confirmed in time, or the guard was killed";
-        report(lock, "was lost, so the command is killed if it still runs", is_own ? why : CHANGED_TEXT);
+        report(lock,
+               job->grace_ns != 0 ? "was lost or about to be, so the job was ended" : "was lost, so the job was killed",
+               is_own ? why : CHANGED_TEXT);
         return EXIT_LOST;
     }
 
@@ -277,11 +283,13 @@ int command_lock(int argc, char **argv)
     }
 
     struct lock_store store = {.key = arguments.name};
-    struct lock_lease lock = {.store = &store,
-                              .lease_ns = arguments.lease_ns,
-                              .period_ns = arguments.period_ns,
-                              .outwaits = report_dead_holder};
+    struct lock_lease lock = {
+        .store = &store, .lease_ns = arguments.lease_ns, .period_ns = arguments.period_ns, .outwaits = report_wait};
     struct lock_job job = {.words = arguments.command, .grace_ns = arguments.grace_ns};
+    if (!lock_can_reach_descendants()) {
+        report(&lock, "was not acquired", "the job could not be killed here; that needs /proc, and Linux 5.1 or later");
+        return EXIT_FAILURE;
+    }
     if (!name_holder(lock.holder) || !lock_job_prepare(&job)) {
         report(&lock, "was not acquired", strerror(errno));
         return EXIT_FAILURE;

@@ -6,14 +6,13 @@
 #include <fcntl.h>
 #include <glob.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum sweep_kind { SWEEP_SESSION, SWEEP_ALL, SWEEP_NAMING };
+enum sweep_kind { SWEEP_SESSION, SWEEP_LEADERS, SWEEP_ALL, SWEEP_NAMING };
 
 struct sweep {
     enum sweep_kind kind;
@@ -23,31 +22,27 @@ struct sweep {
     unsigned refused;
 };
 
-/* Reads "ID (NAME) STATE PARENT GROUP SESSION", and leaves the first two in `text`. Returns the state; 0 on failure. */
-static char read_stat(int process, char text[256], char session[16])
-{
-    char state = 0;
-    const int file = openat(process, "stat", O_RDONLY | O_CLOEXEC);
-    const ssize_t size = read(file, text, 255);
-    (void)close(file);
-    text[size > 0 ? size : 0] = '\0';
-    char *name_end = strrchr(text, ')');
-    if (name_end != NULL && sscanf(name_end, ") %c %*s %*s %15s", &state, session) == 2) {
-        name_end[1] = '\0';
-    }
-    return state;
-}
-
 static void visit_process(const char *id, struct sweep *sweep)
 {
     char text[256];
-    char session[16] = "";
     (void)snprintf(text, sizeof text, "/proc/%s", id);
     const int process = open(text, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    const char state = read_stat(process, text, session);
-    if (strcmp(id, "self") == 0) {
+    const int file = openat(process, "stat", O_RDONLY | O_CLOEXEC);
+    const ssize_t size = read(file, text, sizeof text - 1);
+    (void)close(file);
+    text[size > 0 ? size : 0] = '\0';
+
+    /* It has "ID (NAME) STATE PARENT GROUP SESSION". */
+    char state = 0;
+    char group[16];
+    char session[16];
+    char *name_end = strrchr(text, ')');
+    const bool exists = name_end != NULL && sscanf(name_end, ") %c %*s %15s %15s", &state, group, session) == 3;
+    if (exists && strcmp(id, "self") == 0) {
         memcpy(sweep->session, session, sizeof session);
-    } else if (state != 0 && (sweep->kind != SWEEP_SESSION || strcmp(session, sweep->session) == 0)) {
+    } else if (exists && (sweep->kind >= SWEEP_ALL || strcmp(session, sweep->session) == 0) &&
+               (sweep->kind != SWEEP_LEADERS || strcmp(group, id) == 0)) {
+        name_end[1] = '\0';
         const bool is_refused = syscall(SYS_pidfd_send_signal, process, sweep->signal, NULL, 0) != 0 && errno == EPERM;
         sweep->found++;
         sweep->refused += is_refused;
@@ -79,21 +74,39 @@ static void visit_tree(const char *id, struct sweep *sweep)
     globfree(&lists);
 }
 
-unsigned lock_signal_session(int number)
+bool lock_can_reach_descendants(void)
 {
-    struct sweep sweep = {.kind = SWEEP_SESSION, .signal = number};
+    const int self = open("/proc/self", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const bool can_signal = syscall(SYS_pidfd_send_signal, self, 0, NULL, 0) == 0;
+    (void)close(self);
+    return can_signal && access("/proc/thread-self/children", R_OK) == 0;
+}
+
+bool lock_session_goes_on(void)
+{
+    struct sweep sweep = {.kind = SWEEP_SESSION};
     visit_tree("self", &sweep);
-    return sweep.found;
+    return sweep.found > 0;
+}
+
+void lock_signal_leaders(int number)
+{
+    visit_tree("self", &(struct sweep){.kind = SWEEP_LEADERS, .signal = number});
+}
+
+void lock_signal_group(pid_t group, int number)
+{
+    siginfo_t child;
+    if (waitid(P_PGID, (id_t)group, &child, WEXITED | WNOHANG | WNOWAIT) == 0) {
+        (void)kill(-group, number);
+    }
 }
 
 /* A process that a walk has missed becomes a child of this one when its parent dies, and the next walk finds it. */
 void lock_kill_descendants(pid_t group)
 {
-    siginfo_t child;
     const uint64_t until_ns = clock_now_ns(CLOCK_MONOTONIC) + NS_PER_S;
-    if (waitid(P_PGID, (id_t)group, &child, WEXITED | WNOHANG | WNOWAIT) == 0) { /* or its number may be another's */
-        (void)kill(-group, SIGKILL);
-    }
+    lock_signal_group(group, SIGKILL);
     for (struct sweep sweep = {.found = 1}; sweep.found > sweep.refused && clock_now_ns(CLOCK_MONOTONIC) < until_ns;) {
         sweep = (struct sweep){.kind = SWEEP_ALL, .signal = SIGKILL};
         visit_tree("self", &sweep);

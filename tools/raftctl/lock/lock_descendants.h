@@ -2,10 +2,20 @@
 #ifndef RAFTCTL_LOCK_DESCENDANTS_H
 #define RAFTCTL_LOCK_DESCENDANTS_H
 
+#include <stdbool.h>
 #include <sys/types.h>
 
-/* Sends a signal, which may be 0, to those in this process's session. Returns how many there are. */
-unsigned lock_signal_session(int number);
+/* Returns whether this system can show and signal them. */
+bool lock_can_reach_descendants(void);
+
+/* Returns whether any is in this process's session. */
+bool lock_session_goes_on(void);
+
+/* Signals those in the session that lead a process group, as `timeout` does. */
+void lock_signal_leaders(int number);
+
+/* Signals a process group that still has a child of this process. Otherwise its number may be another's. */
+void lock_signal_group(pid_t group, int number);
 
 /* Kills all, and collects them. Prints those that it may not kill, or that still exist after a second. `group` is the
  * command's process group. */

@@ -1,14 +1,19 @@
 /* Starts the command, passes signals on to it, and ends it (lock_guard.h). */
 #include "lock_guard.h"
 #include "lock_descendants.h"
+#include "tools/raftctl/common/commands.h"
 #include "wire/posix/clock.h"
 #include "wire/posix/min_max.h"
 
+#include <dlfcn.h>
 #include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/auxv.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
@@ -16,7 +21,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define NAME           "lock-guard"
 #define EXIT_NOT_FOUND 127
 
 /* If the guard gets a signal within this time of raftctl, all processes have got it, as from systemd. */
@@ -33,6 +37,7 @@ struct guard {
     uint64_t ordered; /* these two have a bit for each recent signal */
     uint64_t received;
     uint64_t pass_at_ns;
+    bool is_told_to_end; /* the command has been */
     uint64_t kill_at_ns; /* UINT64_MAX unless the command has failed */
 };
 
@@ -63,15 +68,20 @@ static void replace_arguments(char **words)
     while (words[1] != NULL) {
         words++;
     }
-    (void)strncpy(program_invocation_name, NAME, (size_t)(strchr(*words, '\0') - program_invocation_name));
+    (void)strncpy(program_invocation_name, LOCK_GUARD_NAME, (size_t)(strchr(*words, '\0') - program_invocation_name));
 }
 
-static void pass_signal(const struct lock_job *job, int number)
+/* After the command's end, the rest of the job is in the background. There a shell lets it ignore SIGINT and SIGQUIT, and
+ * nothing would continue it after a stop. */
+static void pass_signal(struct guard *guard, int number)
 {
-    if (!job->has_status) {
-        (void)kill(-job->group, number);
-    } else { /* a shell's background processes ignore these two */
-        (void)lock_signal_session(number == SIGINT || number == SIGQUIT ? SIGTERM : number);
+    const bool is_from_keys = number == SIGINT || number == SIGQUIT;
+    guard->is_told_to_end = guard->is_told_to_end || is_from_keys || number == SIGTERM;
+    if (!guard->job->has_status) {
+        (void)kill(-guard->job->group, number);
+    } else if (number != SIGTSTP) {
+        lock_signal_group(guard->job->group, is_from_keys ? SIGTERM : number);
+        lock_signal_leaders(is_from_keys ? SIGTERM : number);
     }
 }
 
@@ -96,7 +106,7 @@ static bool take_orders(struct guard *guard)
     while ((size = recv(guard->job->socket, &order, sizeof order, MSG_DONTWAIT)) == sizeof order) {
         guard->end_ns = order.end_ns != 0 && !guard->is_stopping ? order.end_ns : guard->end_ns;
         if (order.signal == SIGTSTP || order.signal == SIGCONT) {
-            pass_signal(guard->job, (int)order.signal); /* their order matters */
+            pass_signal(guard, (int)order.signal); /* their order matters */
         } else if (order.signal != 0) {
             note_signal(guard, &guard->ordered, order.signal);
         }
@@ -108,7 +118,7 @@ static void pass_signals(struct guard *guard)
 {
     for (int number = 1; number < 64; number++) {
         if (((guard->ordered & ~guard->received) >> number & 1) != 0) {
-            pass_signal(guard->job, number);
+            pass_signal(guard, number);
         }
     }
     guard->ordered = guard->received = 0;
@@ -126,6 +136,9 @@ static bool reap_children(struct guard *guard)
             job->has_status = !WIFSTOPPED(status);
             (void)send(job->socket, &status, sizeof status, MSG_DONTWAIT);
             (void)kill(job->raftctl, SIGCHLD);
+            if (job->has_status && guard->is_told_to_end) {
+                lock_signal_leaders(SIGTERM); /* the command can no longer pass it on */
+            }
             if (job->has_status && status != 0 && !guard->is_stopping) {
                 guard->kill_at_ns = clock_now_ns(CLOCK_BOOTTIME) + dgraft_max(LINGER_NS, job->grace_ns);
             }
@@ -133,11 +146,11 @@ static bool reap_children(struct guard *guard)
     }
 
     if (child == 0 && guard->kill_at_ns != UINT64_MAX &&
-        (clock_now_ns(CLOCK_BOOTTIME) >= guard->kill_at_ns || lock_signal_session(0) == 0)) {
+        (clock_now_ns(CLOCK_BOOTTIME) >= guard->kill_at_ns || !lock_session_goes_on())) {
         lock_kill_descendants(job->group);
         guard->kill_at_ns = UINT64_MAX;
     }
-    return child == 0 && (!job->has_status || guard->is_stopping || lock_signal_session(0) > 0);
+    return child == 0 && (!job->has_status || guard->is_stopping || lock_session_goes_on());
 }
 
 /* Returns whether the job has ended in time. */
@@ -153,7 +166,8 @@ static bool watch_job(struct guard *guard, int timer)
         }
         if (now_ns >= guard->end_ns - job->grace_ns && !guard->is_stopping) {
             guard->is_stopping = true;
-            (void)lock_signal_session(SIGTERM);
+            pass_signal(guard, SIGTERM);
+            pass_signal(guard, SIGCONT);
         }
         if (now_ns >= guard->pass_at_ns) {
             pass_signals(guard);
@@ -167,12 +181,15 @@ static bool watch_job(struct guard *guard, int timer)
     return false;
 }
 
-void lock_guard_run(struct lock_job *job)
+static _Noreturn void run_guard(int socket, char **words)
 {
+    struct lock_job *job = &(struct lock_job){.words = words, .raftctl = getppid(), .socket = socket};
     sigset_t all;
     (void)sigfillset(&all);
-    (void)sigprocmask(SIG_SETMASK, &all, NULL);
-    (void)prctl(PR_SET_NAME, NAME);
+    (void)sigprocmask(SIG_SETMASK, &all, &job->inherited_mask);
+    (void)fcntl(socket, F_SETFD, FD_CLOEXEC);
+    job->terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    (void)prctl(PR_SET_NAME, LOCK_GUARD_NAME);
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
 
     struct lock_order order;
@@ -182,7 +199,14 @@ void lock_guard_run(struct lock_job *job)
     const int signals = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
     if (timer < 0 || signals < 0 || read(job->socket, &order, sizeof order) != sizeof order ||
         snprintf(fence, sizeof fence, "%ju", (uintmax_t)order.fence) < 0 || setenv("DGRAFT_FENCE", fence, 1) != 0 ||
-        clock_now_ns(CLOCK_BOOTTIME) >= order.end_ns || (job->group = fork()) < 0) {
+        clock_now_ns(CLOCK_BOOTTIME) >= order.end_ns) {
+        _exit(EXIT_FAILURE);
+    }
+
+    while (sigtimedwait(&all, NULL, &(struct timespec){0, 0}) > 0) { /* the job has not got these */
+    }
+    job->grace_ns = order.grace_ns;
+    if ((job->group = fork()) < 0) {
         _exit(EXIT_FAILURE);
     }
     if (job->group == 0) {
@@ -197,4 +221,33 @@ void lock_guard_run(struct lock_job *job)
     }
     lock_kill_descendants(job->group);
     _exit(EXIT_FAILURE);
+}
+
+void command_lock_guard(char **arguments)
+{
+    run_guard((int)strtol(arguments[0], NULL, 10), arguments + 1);
+}
+
+/* Init scripts signal every process that runs raftctl's file. So the guard runs the dynamic loader's, which loads
+ * raftctl. A static build has no loader. */
+void lock_guard_exec(int socket, char **words)
+{
+    Dl_info loader;
+    char program[PATH_MAX];
+    char number[16];
+    size_t count = 0;
+    while (words[count] != NULL) {
+        count++;
+    }
+
+    char **arguments = calloc(count + 5, sizeof *arguments);
+    if (arguments != NULL && dladdr((void *)getauxval(AT_BASE), &loader) != 0 && realpath("/proc/self/exe", program)) {
+        (void)snprintf(number, sizeof number, "%d", socket);
+        (void)fcntl(socket, F_SETFD, 0);
+        memcpy(arguments, (const char *[]){LOCK_GUARD_NAME, program, LOCK_GUARD_NAME, number}, 4 * sizeof *arguments);
+        memcpy(arguments + 4, words, count * sizeof *words);
+        (void)execv(loader.dli_fname, arguments);
+    }
+    free(arguments);
+    run_guard(socket, words);
 }

@@ -27,7 +27,6 @@ static sigset_t awaited_signals(void)
 bool lock_job_prepare(struct lock_job *job)
 {
     int ends[2];
-    job->raftctl = getpid();
     job->terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     (void)sigprocmask(SIG_BLOCK, NULL, &job->inherited_mask);
     (void)signal(SIGCHLD, SIG_DFL); /* if it is ignored, the command's status is lost */
@@ -37,10 +36,10 @@ bool lock_job_prepare(struct lock_job *job)
 
     job->socket = ends[job->guard != 0];
     (void)close(ends[job->guard == 0]);
+    (void)setpgid(job->guard, job->guard); /* in both, so that a signal for raftctl's group does not reach the guard */
     if (job->guard == 0) {
-        lock_guard_run(job);
+        lock_guard_exec(job->socket, job->words);
     }
-    (void)setpgid(job->guard, job->guard); /* so that a signal for raftctl's group does not reach it */
     return true;
 }
 
@@ -56,8 +55,9 @@ bool lock_job_start(struct lock_job *job, uint64_t fence, uint64_t end_ns)
     (void)sigaddset(&blocked, SIGTTOU); /* for lock_job_pass_terminal */
     (void)sigprocmask(SIG_BLOCK, &blocked, NULL);
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1); /* in case the guard is killed */
-    job->has_begun = send_order(job, (struct lock_order){.fence = fence, .end_ns = end_ns}) &&
-                     read(job->socket, &job->group, sizeof job->group) == sizeof job->group;
+    job->has_begun =
+        send_order(job, (struct lock_order){.fence = fence, .grace_ns = job->grace_ns, .end_ns = end_ns}) &&
+        read(job->socket, &job->group, sizeof job->group) == sizeof job->group;
     return job->has_begun;
 }
 
@@ -147,7 +147,7 @@ void lock_job_end(struct lock_job *job)
 {
     if (job->guard > 0) {
         (void)shutdown(job->socket, SHUT_WR);
-        (void)kill(job->guard, SIGCONT);
+        (void)kill(job->guard, job->group != 0 ? SIGCONT : SIGKILL);
         (void)hear_guard(job, 0);
     }
 }

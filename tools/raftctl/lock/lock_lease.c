@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define SPARE_BYTES 32u /* for the beat to grow, and for the next holder's name */
+#define PADDED_BYTES 256u /* enough for any valid host name */
 
 struct lock_fields {
     char holder[LOCK_HOLDER_BYTES];
@@ -40,8 +40,8 @@ static bool parse_value(const struct lock_value *value, struct lock_fields *fiel
     return is_complete && format == 1 && (uint64_t)lease_ms <= LOCK_LEASE_MAX_NS / NS_PER_MS;
 }
 
-/* Replaces the last known value by this holder's next one. `fence` is NULL unless that acquires the lock. */
-static enum lock_answer put_value(struct lock_lease *lock, uint64_t lease_ns, uint64_t *fence, uint64_t until_ns)
+/* Replaces the last known value by this holder's next one. */
+static enum lock_answer put_value(struct lock_lease *lock, uint64_t lease_ns, uint64_t *index, uint64_t until_ns)
 {
     struct lock_value next;
     json_t *object = json_pack(
@@ -55,16 +55,11 @@ static enum lock_answer put_value(struct lock_lease *lock, uint64_t lease_ns, ui
         return LOCK_REFUSED;
     }
 
-    /* Only a put that acquires the lock may be larger than the value before it. */
-    const size_t before = lock->value.size != LOCK_ABSENT ? lock->value.size : 0;
-    const bool fits = fence == NULL || next.size + SPARE_BYTES / 2 <= before;
-    const size_t padded = fits ? dgraft_max_size(before, next.size) : next.size + SPARE_BYTES;
     memset(next.text + next.size, ' ', sizeof next.text - next.size);
-    next.size = dgraft_min_size(padded, sizeof next.text);
+    next.size = dgraft_max_size(next.size, PADDED_BYTES);
 
     const uint64_t sent_ns = lock_store_now_ns();
-    const enum lock_answer answer =
-        lock_store_swap(lock->store, &lock->value, &next, fence != NULL ? fence : &(uint64_t){0}, until_ns);
+    const enum lock_answer answer = lock_store_swap(lock->store, &lock->value, &next, index, until_ns);
     lock->is_stale = answer != LOCK_DONE;
     if (answer == LOCK_DONE) {
         lock->value = next;
@@ -113,7 +108,12 @@ static uint64_t request_end_ns(uint64_t answer_by_ns)
     return dgraft_min(dgraft_max(answer_by_ns, now_ns + NS_PER_S), now_ns + LOCK_PATIENCE_NS);
 }
 
-/* Reads the key and the cluster's times. */
+static uint64_t expiry_ns(const struct lock_lease *lock)
+{
+    return lock->seen_ns + lock->rival_lease_ns + lock->rival_lease_ns / 16;
+}
+
+/* Reads the key. Returns TAKEN while it is held, and otherwise reads the cluster's times. */
 static enum lock_result read_lock(struct lock_lease *lock, struct lock_fields *fields, uint64_t answer_by_ns,
                                   uint64_t *until_ns)
 {
@@ -130,6 +130,9 @@ static enum lock_result read_lock(struct lock_lease *lock, struct lock_fields *f
     /* A client turns to a restored cluster only after LOCK_PATIENCE_NS, so requests until then reach the same one. */
     *until_ns = request_end_ns(answer_by_ns);
     note_value(lock, &value, *fields);
+    if (lock->period_ns == 0 && lock_store_now_ns() < expiry_ns(lock)) {
+        return LOCK_TAKEN;
+    }
     if ((answer = lock_store_ask_cluster(lock->store, &lock->cluster, *until_ns)) != LOCK_DONE) {
         return result_of_failure(answer);
     }
@@ -138,9 +141,11 @@ static enum lock_result read_lock(struct lock_lease *lock, struct lock_fields *f
         return LOCK_FAILED;
     }
 
-    const bool has_run =
-        lock->ran_before_ms != 0 && lock->ran_before_ms + lock->period_ns / NS_PER_MS > lock->cluster.time_ms;
-    return lock->period_ns != 0 && has_run ? LOCK_HAS_RUN : LOCK_OK;
+    if (lock->period_ns != 0 && lock->ran_before_ms != 0 &&
+        lock->ran_before_ms + lock->period_ns / NS_PER_MS > lock->cluster.time_ms) {
+        return LOCK_HAS_RUN;
+    }
+    return lock_store_now_ns() < expiry_ns(lock) ? LOCK_TAKEN : LOCK_OK;
 }
 
 /* Returns for how much longer a holder from before a restore may run. */
@@ -157,22 +162,20 @@ enum lock_result lock_lease_acquire(struct lock_lease *lock, uint64_t give_up_ns
         struct lock_fields fields = {.lease_ns = 0};
         uint64_t until_ns = 0;
         const enum lock_result result = read_lock(lock, &fields, answer_by_ns, &until_ns);
-        if (result != LOCK_OK) {
+        if (result != LOCK_OK && result != LOCK_TAKEN) {
             return result;
         }
 
         const uint64_t now_ns = lock_store_now_ns();
-        const uint64_t expires_ns = lock->seen_ns + lock->rival_lease_ns + lock->rival_lease_ns / 16;
-        const uint64_t free_ns = dgraft_max(expires_ns, now_ns + restore_wait_ns(lock, &fields));
-        if (now_ns < free_ns) {
-            const bool is_held = now_ns < expires_ns && lock->rival_is_alive;
-            const uint64_t end_ns = is_held ? give_up_ns : UINT64_MAX;
+        const bool is_held = result == LOCK_TAKEN;
+        const uint64_t free_ns = is_held ? expiry_ns(lock) : now_ns + restore_wait_ns(lock, &fields);
+        if (is_held || now_ns < free_ns) {
+            const uint64_t end_ns = is_held && lock->rival_is_alive ? give_up_ns : UINT64_MAX;
             if (now_ns >= end_ns) {
                 return LOCK_TAKEN;
             }
-            if (!is_held && (free_ns > give_up_ns || free_ns > expires_ns) && lock->outwaits != NULL) {
-                lock->outwaits(lock, free_ns - now_ns,
-                               free_ns > expires_ns ? "one from before the cluster's restore" : lock->rival);
+            if ((!is_held || (!lock->rival_is_alive && free_ns > give_up_ns)) && lock->outwaits != NULL) {
+                lock->outwaits(lock, dgraft_sub_or_zero(free_ns, now_ns), is_held ? lock->rival : NULL);
                 lock->outwaits = NULL;
             }
             lock_store_await_change(lock->store, dgraft_min(dgraft_min(free_ns, end_ns), now_ns + LOCK_PATIENCE_NS));
@@ -184,7 +187,7 @@ enum lock_result lock_lease_acquire(struct lock_lease *lock, uint64_t give_up_ns
         enum lock_answer answer = put_value(lock, lock->lease_ns, &lock->fence, until_ns);
         if (answer == LOCK_DONE && lock->period_ns != 0 && lock_store_now_ns() <= lock->sent_ns + lock->lease_ns / 2) {
             lock->ran_ms = lock->cluster.time_ms;
-            answer = put_value(lock, lock->lease_ns, NULL, request_end_ns(UINT64_MAX));
+            answer = put_value(lock, lock->lease_ns, &(uint64_t){0}, request_end_ns(UINT64_MAX));
         }
         if (answer == LOCK_DIFFERS) {
             continue;
@@ -216,7 +219,7 @@ static enum lock_result replace_own_value(struct lock_lease *lock, uint64_t leas
                 return LOCK_TAKEN;
             }
         }
-        answer = put_value(lock, lease_ns, NULL, until_ns);
+        answer = put_value(lock, lease_ns, &(uint64_t){0}, until_ns);
     }
     return answer == LOCK_DONE ? LOCK_OK : result_of_failure(answer);
 }

@@ -5,7 +5,7 @@
  *
  * Every put raises the holder's beat, so no value is stored twice, and a late copy of a put finds its condition false.
  * A release stores a lease of 0. The key stays, so that contenders can tell a release from a deletion.
- * Spaces give all values one size, so that a full store takes them. 0.10.0 ignores the last two fields, and drops them.
+ * Spaces pad it to 256 bytes, so that a renewal needs no more room. 0.10.0 ignores the last two fields, and drops them.
  *
  * The holder counts its lease from when it *sent* the last confirmed put. A contender counts 17/16 of that lease from
  * when it first *received* the value, which is later. So they need clocks of about the same rate, but not the same time.
@@ -28,7 +28,8 @@ struct lock_lease {
     struct lock_store *store; /* the owner sets these five, and zeros the rest */
     uint64_t lease_ns;
     uint64_t period_ns; /* 0: the job may run again at once */
-    void (*outwaits)(const struct lock_lease *lock, uint64_t wait_ns, const char *holder); /* is told once */
+    /* Is told once of a wait beyond the limit for a silent holder, or (NULL) of one after a restore. */
+    void (*outwaits)(const struct lock_lease *lock, uint64_t wait_ns, const char *holder);
     char holder[LOCK_HOLDER_BYTES]; /* printable ASCII that no other process uses */
 
     uint64_t fence;   /* the index of the put that acquired the lock */
