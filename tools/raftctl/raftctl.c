@@ -261,7 +261,7 @@ int main(int argc, char **argv)
     cli_standard_files();
     cli_standard_signals();
     cli_standard_escape();
-    if (argc > 3 && strcmp(argv[1], LOCK_GUARD_NAME) == 0) {
+    if (argc == 6 && strcmp(argv[1], LOCK_GUARD_NAME) == 0) {
         command_lock_guard(argv + 2);
     }
 

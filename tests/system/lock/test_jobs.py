@@ -76,8 +76,8 @@ class Jobs(LockCase):
     def test_a_job_gets_each_signal_once(self):
         holder = self.hold("a", 'exec python3 -c "$0"', argument=COUNTER)
         guard, job = descendants(holder.pid)
-        until("its new name", lambda: set(Path(f"/proc/{guard}/cmdline").read_text().split("\0")) == {"lock-guard", ""})
-        self.assertFalse(RAFTCTL.samefile(f"/proc/{guard}/exe"))
+        until("its own file", lambda: not RAFTCTL.samefile(f"/proc/{guard}/exe"))
+        until("its own name", lambda: Path(f"/proc/{guard}/cmdline").read_text().count("/") == 0)
         holder.terminate()
         until("the signal", lambda: "term" in holder.log())
 

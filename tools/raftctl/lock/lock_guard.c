@@ -29,6 +29,10 @@
 /* After the command has failed, its logger or a server that is stopping gets this long, or the grace period. */
 #define LINGER_NS NS_PER_S
 
+/* Loading raftctl takes 15 ms, which a short job should not pay, and in which nothing may be due. */
+#define RELOAD_AFTER_NS (250 * NS_PER_MS)
+#define RELOAD_SPARE_NS (500 * NS_PER_MS)
+
 struct guard {
     struct lock_job *job;
     int signals;
@@ -38,6 +42,7 @@ struct guard {
     uint64_t received;
     uint64_t pass_at_ns;
     bool is_told_to_end; /* the command has been */
+    uint64_t reload_at_ns;
     uint64_t kill_at_ns; /* UINT64_MAX unless the command has failed */
 };
 
@@ -82,6 +87,25 @@ static void pass_signal(struct guard *guard, int number)
     } else if (number != SIGTSTP) {
         lock_signal_group(guard->job->group, is_from_keys ? SIGTERM : number);
         lock_signal_leaders(is_from_keys ? SIGTERM : number);
+    }
+}
+
+/* Init scripts signal every process that runs raftctl's file. So the guard goes on in the dynamic loader's, which loads
+ * raftctl again. Returns if there is no loader, or raftctl's file was replaced. */
+static void reload(const struct guard *guard)
+{
+    const struct lock_job *job = guard->job;
+    const uint64_t numbers[] = {(uint64_t)job->socket, (uint64_t)job->group, job->grace_ns, guard->end_ns};
+    char texts[4][24];
+    char program[PATH_MAX];
+    Dl_info loader;
+    for (size_t i = 0; i < 4; i++) {
+        (void)snprintf(texts[i], sizeof texts[i], "%ju", (uintmax_t)numbers[i]);
+    }
+    if (dladdr((void *)getauxval(AT_BASE), &loader) != 0 && realpath("/proc/self/exe", program) != NULL) {
+        (void)fcntl(job->socket, F_SETFD, 0);
+        (void)execl(loader.dli_fname, LOCK_GUARD_NAME, program, LOCK_GUARD_NAME, texts[0], texts[1], texts[2], texts[3],
+                    NULL);
     }
 }
 
@@ -173,50 +197,35 @@ static bool watch_job(struct guard *guard, int timer)
             pass_signals(guard);
         }
 
-        /* No signal says that a process has left the session. */
         const uint64_t due_ns = dgraft_min(guard->end_ns - (guard->is_stopping ? 0 : job->grace_ns), guard->pass_at_ns);
+        if (now_ns >= guard->reload_at_ns && due_ns > now_ns + RELOAD_SPARE_NS && !job->has_status &&
+            !guard->is_told_to_end) {
+            guard->reload_at_ns = UINT64_MAX;
+            reload(guard);
+        }
         (void)timerfd_settime(timer, TFD_TIMER_ABSTIME, &(struct itimerspec){.it_value = timespec_of_ns(due_ns)}, NULL);
-        (void)poll(files, 3, job->has_status ? 100 : -1);
+
+        /* No signal says that a process has left the session. */
+        (void)poll(files, 3, job->has_status || guard->reload_at_ns != UINT64_MAX ? 100 : -1);
     }
     return false;
 }
 
-static _Noreturn void run_guard(int socket, char **words)
+static _Noreturn void guard_job(struct lock_job *job, uint64_t end_ns, uint64_t reload_at_ns)
 {
-    struct lock_job *job = &(struct lock_job){.words = words, .raftctl = getppid(), .socket = socket};
     sigset_t all;
     (void)sigfillset(&all);
-    (void)sigprocmask(SIG_SETMASK, &all, &job->inherited_mask);
-    (void)fcntl(socket, F_SETFD, FD_CLOEXEC);
-    job->terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     (void)prctl(PR_SET_NAME, LOCK_GUARD_NAME);
-    (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
-
-    struct lock_order order;
-    char fence[24];
-    const pid_t self = getpid();
-    const int timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC);
-    const int signals = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
-    if (timer < 0 || signals < 0 || read(job->socket, &order, sizeof order) != sizeof order ||
-        snprintf(fence, sizeof fence, "%ju", (uintmax_t)order.fence) < 0 || setenv("DGRAFT_FENCE", fence, 1) != 0 ||
-        clock_now_ns(CLOCK_BOOTTIME) >= order.end_ns) {
-        _exit(EXIT_FAILURE);
-    }
-
-    while (sigtimedwait(&all, NULL, &(struct timespec){0, 0}) > 0) { /* the job has not got these */
-    }
-    job->grace_ns = order.grace_ns;
-    if ((job->group = fork()) < 0) {
-        _exit(EXIT_FAILURE);
-    }
-    if (job->group == 0) {
-        run_command(job, self);
-    }
-
-    (void)setpgid(job->group, job->group); /* as the child does, because either may run first */
     replace_arguments(job->words);
-    if (watch_job(&(struct guard){job, signals, order.end_ns, .pass_at_ns = UINT64_MAX, .kill_at_ns = UINT64_MAX},
-                  timer)) {
+
+    const int timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC);
+    struct guard guard = {.job = job,
+                          .signals = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK),
+                          .end_ns = end_ns,
+                          .pass_at_ns = UINT64_MAX,
+                          .reload_at_ns = reload_at_ns,
+                          .kill_at_ns = UINT64_MAX};
+    if (timer >= 0 && guard.signals >= 0 && watch_job(&guard, timer)) {
         _exit(EXIT_SUCCESS);
     }
     lock_kill_descendants(job->group);
@@ -225,29 +234,39 @@ static _Noreturn void run_guard(int socket, char **words)
 
 void command_lock_guard(char **arguments)
 {
-    run_guard((int)strtol(arguments[0], NULL, 10), arguments + 1);
+    struct lock_job job = {.words = arguments,
+                           .raftctl = getppid(),
+                           .socket = (int)strtol(arguments[0], NULL, 10),
+                           .group = (pid_t)strtol(arguments[1], NULL, 10),
+                           .grace_ns = strtoull(arguments[2], NULL, 10)};
+    guard_job(&job, strtoull(arguments[3], NULL, 10), UINT64_MAX);
 }
 
-/* Init scripts signal every process that runs raftctl's file. So the guard runs the dynamic loader's, which loads
- * raftctl. A static build has no loader. */
-void lock_guard_exec(int socket, char **words)
+void lock_guard_run(struct lock_job *job)
 {
-    Dl_info loader;
-    char program[PATH_MAX];
-    char number[16];
-    size_t count = 0;
-    while (words[count] != NULL) {
-        count++;
+    sigset_t all;
+    (void)sigfillset(&all);
+    (void)sigprocmask(SIG_SETMASK, &all, NULL);
+    (void)prctl(PR_SET_NAME, LOCK_GUARD_NAME);
+    (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
+
+    struct lock_order order;
+    char fence[24];
+    const pid_t self = getpid();
+    if (read(job->socket, &order, sizeof order) != sizeof order) {
+        _exit(EXIT_FAILURE);
+    }
+    while (sigtimedwait(&all, NULL, &(struct timespec){0, 0}) > 0) { /* the job has not got these */
     }
 
-    char **arguments = calloc(count + 5, sizeof *arguments);
-    if (arguments != NULL && dladdr((void *)getauxval(AT_BASE), &loader) != 0 && realpath("/proc/self/exe", program)) {
-        (void)snprintf(number, sizeof number, "%d", socket);
-        (void)fcntl(socket, F_SETFD, 0);
-        memcpy(arguments, (const char *[]){LOCK_GUARD_NAME, program, LOCK_GUARD_NAME, number}, 4 * sizeof *arguments);
-        memcpy(arguments + 4, words, count * sizeof *words);
-        (void)execv(loader.dli_fname, arguments);
+    (void)snprintf(fence, sizeof fence, "%ju", (uintmax_t)order.fence);
+    const uint64_t now_ns = clock_now_ns(CLOCK_BOOTTIME);
+    if (now_ns >= order.end_ns || setenv("DGRAFT_FENCE", fence, 1) != 0 || (job->group = fork()) < 0) {
+        _exit(EXIT_FAILURE);
     }
-    free(arguments);
-    run_guard(socket, words);
+    if (job->group == 0) {
+        run_command(job, self);
+    }
+    (void)setpgid(job->group, job->group); /* as the child does, because either may run first */
+    guard_job(job, order.end_ns, now_ns + RELOAD_AFTER_NS);
 }

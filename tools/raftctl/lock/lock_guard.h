@@ -13,15 +13,13 @@
  * states as from waitpid. */
 struct lock_order {
     uint64_t fence;
-    uint64_t grace_ns;
     uint64_t end_ns; /* of the lease; 0: unchanged */
     uint64_t signal; /* to pass on; 0: none */
 };
 
 #define LOCK_NOT_RUN (-1) /* among those states: the command could not be executed */
 
-/* In a child of raftctl: becomes the guard, which has this socket. It exits with 0 only if the job has ended by itself,
- * within the lease. */
-_Noreturn void lock_guard_exec(int socket, char **words);
+/* Exits with 0 only if the job has ended by itself, within the lease. */
+_Noreturn void lock_guard_run(struct lock_job *job);
 
 #endif

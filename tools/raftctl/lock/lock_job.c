@@ -27,6 +27,7 @@ static sigset_t awaited_signals(void)
 bool lock_job_prepare(struct lock_job *job)
 {
     int ends[2];
+    job->raftctl = getpid();
     job->terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     (void)sigprocmask(SIG_BLOCK, NULL, &job->inherited_mask);
     (void)signal(SIGCHLD, SIG_DFL); /* if it is ignored, the command's status is lost */
@@ -38,7 +39,7 @@ bool lock_job_prepare(struct lock_job *job)
     (void)close(ends[job->guard == 0]);
     (void)setpgid(job->guard, job->guard); /* in both, so that a signal for raftctl's group does not reach the guard */
     if (job->guard == 0) {
-        lock_guard_exec(job->socket, job->words);
+        lock_guard_run(job);
     }
     return true;
 }
@@ -55,9 +56,8 @@ bool lock_job_start(struct lock_job *job, uint64_t fence, uint64_t end_ns)
     (void)sigaddset(&blocked, SIGTTOU); /* for lock_job_pass_terminal */
     (void)sigprocmask(SIG_BLOCK, &blocked, NULL);
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1); /* in case the guard is killed */
-    job->has_begun =
-        send_order(job, (struct lock_order){.fence = fence, .grace_ns = job->grace_ns, .end_ns = end_ns}) &&
-        read(job->socket, &job->group, sizeof job->group) == sizeof job->group;
+    job->has_begun = send_order(job, (struct lock_order){.fence = fence, .end_ns = end_ns}) &&
+                     read(job->socket, &job->group, sizeof job->group) == sizeof job->group;
     return job->has_begun;
 }
 

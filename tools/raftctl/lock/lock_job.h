@@ -16,8 +16,8 @@ struct lock_job {
     char **words; /* the owner sets these two, and zeros the rest. The words are the last ones of main's arguments */
     uint64_t grace_ns;
 
-    pid_t raftctl; /* only the guard sets it */
-    pid_t guard;   /* 0: it has ended, and so has the job */
+    pid_t raftctl;
+    pid_t guard; /* 0: it has ended, and so has the job */
     int socket;
     pid_t group;  /* also the command's process */
     int terminal; /* -1: raftctl has no terminal */
