@@ -41,6 +41,8 @@ if(TARGET dgraft_shared)
 endif()
 if(TARGET raftd AND TARGET raftctl AND (DGRAFT_TOOLS OR DGRAFT_TESTS)) # fuzzing needs only parts of them
     install(TARGETS raftd raftctl RUNTIME DESTINATION "${CMAKE_INSTALL_BINDIR}" COMPONENT tools)
+    cmake_path(SET guard_dir NORMALIZE "${CMAKE_INSTALL_BINDIR}/../libexec/dgraft")
+    install(TARGETS lock-guard RUNTIME DESTINATION "${guard_dir}" COMPONENT tools)
     install(FILES "${PROJECT_SOURCE_DIR}/tools/prometheus/dgraft.rules.yml" DESTINATION "${CMAKE_INSTALL_DATADIR}/dgraft"
             COMPONENT tools)
     if(TARGET dgraft_sqlite)

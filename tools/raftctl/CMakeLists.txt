@@ -29,8 +29,10 @@ raftctl_folder(store LINKS raftctl_common
     SOURCES command_delete.c command_get.c command_list.c command_load.c command_put.c command_watch.c
             list_print.c load_import.c load_json.c load_lanes.c load_progress.c load_walk.c store_change.c store_read.c
             value_file.c)
-raftctl_folder(lock LINKS raftctl_common
-    SOURCES command_lock.c lock_descendants.c lock_guard.c lock_job.c lock_lease.c lock_store.c)
+raftctl_folder(guard LINKS dgraft_cli
+    SOURCES descendants.c guard.c)
+raftctl_folder(lock LINKS raftctl_common raftctl_guard
+    SOURCES command_lock.c lock_job.c lock_lease.c lock_store.c)
 raftctl_folder(call LINKS raftctl_store PkgConfig::DGRAFT_SODIUM
     SOURCES call_options.c command_query.c command_submit.c)
 raftctl_folder(status LINKS raftctl_common dgraft_cluster_metrics
@@ -66,3 +68,12 @@ raftctl_folder(decode LINKS raftctl_inspect PkgConfig::DGRAFT_PCAP
     SOURCES command_decode.c decode_capture.c decode_datagram.c decode_seals.c)
 raftctl_folder(replay LINKS raftctl_common
     SOURCES command_replay.c replay_json.c replay_text.c replay_verdict.c)
+
+# `raftctl lock` looks for it in ../libexec/dgraft. It loads few libraries, and so starts at once.
+add_executable(lock-guard guard/guard_main.c)
+dgraft_compile_options(lock-guard)
+target_compile_definitions(lock-guard PRIVATE _GNU_SOURCE)
+target_link_libraries(lock-guard PRIVATE raftctl_guard)
+target_link_options(lock-guard PRIVATE LINKER:--as-needed)
+set_target_properties(lock-guard PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tools/libexec/dgraft")
+add_dependencies(raftctl lock-guard)

@@ -261,10 +261,6 @@ int main(int argc, char **argv)
     cli_standard_files();
     cli_standard_signals();
     cli_standard_escape();
-    if (argc == 6 && strcmp(argv[1], LOCK_GUARD_NAME) == 0) {
-        command_lock_guard(argv + 2);
-    }
-
     dgraft_use_words(&cli_raftd_words);
     argp_program_version_hook = version;
     if (argc > 1 && strcasecmp(argv[1], "help") == 0) {

@@ -2,6 +2,7 @@
 """What becomes of the processes under `raftctl lock`, and of its contenders."""
 
 import os
+import shutil
 import signal
 import time
 import unittest
@@ -53,6 +54,10 @@ class Jobs(LockCase):
         holder = self.hold("a", 'trap "exit 0" TERM; timeout 1000 sh -c "touch began; exec sleep 1000" & wait')
         self.assertEqual(holder.stop(), 0)
 
+    def test_a_copy_of_raftctl_needs_no_other_file(self):
+        copy = shutil.copy(RAFTCTL, self.site.directory)
+        run(copy, "lock", "a", "--lease", "1h", "--", "sh", "-c", "exit 42", code=42)
+
     def test_it_refuses_to_run_without_proc(self):
         apart = ["unshare", "--mount", *([] if os.geteuid() == 0 else ["--map-root-user"]), "sh", "-c"]
         hide = "mount -t tmpfs none /proc/$$/task"
@@ -76,8 +81,8 @@ class Jobs(LockCase):
     def test_a_job_gets_each_signal_once(self):
         holder = self.hold("a", 'exec python3 -c "$0"', argument=COUNTER)
         guard, job = descendants(holder.pid)
-        until("its own file", lambda: not RAFTCTL.samefile(f"/proc/{guard}/exe"))
-        until("its own name", lambda: Path(f"/proc/{guard}/cmdline").read_text().count("/") == 0)
+        self.assertFalse(RAFTCTL.samefile(f"/proc/{guard}/exe"))
+        until("its own name", lambda: Path(f"/proc/{guard}/cmdline").read_text().rstrip("\0") == "lock-guard")
         holder.terminate()
         until("the signal", lambda: "term" in holder.log())
 

@@ -287,7 +287,8 @@ static bool take_confirmation(struct archiver *archiver)
 
     /* Nothing may expire before the folders show that two clusters ran at the same time. */
     const bool may_be_rival = archiver->rival_since.position.index != 0;
-    archiver->own_tip.admitted_in = may_be_rival ? (struct archive_name){.time_s = 0} : archiver->writer.latest;
+    const struct archive_name none = {.time_s = 0};
+    archiver->own_tip.admitted_in = may_be_rival ? none : archiver->writer.latest;
     if (open_folder_is_open(folder) && folder->name.fingerprint != archiver->fingerprint &&
         !end_at_gap(archiver, "another cluster answers now, as after a restore")) {
         return false;

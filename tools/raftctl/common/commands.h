@@ -59,8 +59,4 @@ extern const struct argp command_key_argp;
 extern const struct argp command_replay_argp;
 extern const struct argp command_decode_argp;
 
-/* `lock` starts raftctl once more, with this word and four numbers (lock/lock_guard.c). */
-#define LOCK_GUARD_NAME "lock-guard"
-_Noreturn void command_lock_guard(char **arguments);
-
 #endif

@@ -1,5 +1,4 @@
 /* raftctl lock: runs a command while it holds a lock. lock_lease.h has the protocol, and lock_job.h the processes. */
-#include "lock_descendants.h"
 #include "lock_job.h"
 #include "lock_lease.h"
 #include "tools/common/cli/cli_escape.h"
@@ -8,6 +7,8 @@
 #include "tools/common/cli/time/cli_rfc3339.h"
 #include "tools/raftctl/common/client_options.h"
 #include "tools/raftctl/common/commands.h"
+#include "tools/raftctl/guard/descendants.h"
+#include "tools/raftctl/guard/guard.h"
 #include "wire/posix/min_max.h"
 
 #include <errno.h>
@@ -232,7 +233,7 @@ static int run_locked(struct lock_lease *lock, struct lock_job *job)
         report(lock, "was acquired, but the command was not started", "the lease has ended, or no process can be made");
         lock->ran_ms = lock->ran_before_ms;
         (void)lock_lease_release(lock, lock_store_now_ns() + NS_PER_S);
-        return LOCK_EXIT_CANNOT_RUN;
+        return GUARD_EXIT_CANNOT_RUN;
     }
 
     lock->store->why[0] = '\0';
@@ -286,7 +287,7 @@ int command_lock(int argc, char **argv)
     struct lock_lease lock = {
         .store = &store, .lease_ns = arguments.lease_ns, .period_ns = arguments.period_ns, .outwaits = report_wait};
     struct lock_job job = {.words = arguments.command, .grace_ns = arguments.grace_ns};
-    if (!lock_can_reach_descendants()) {
+    if (!descendants_are_reachable()) {
         report(&lock, "was not acquired", "the job could not be killed here; that needs /proc, and Linux 5.1 or later");
         return EXIT_FAILURE;
     }

@@ -1,10 +1,14 @@
 /* Gives the guard its orders, and passes on the terminal (lock_job.h). */
 #include "lock_job.h"
-#include "lock_descendants.h"
-#include "lock_guard.h"
+#include "tools/raftctl/guard/descendants.h"
+#include "tools/raftctl/guard/guard.h"
 #include "wire/posix/clock.h"
 
 #include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -24,10 +28,26 @@ static sigset_t awaited_signals(void)
     return set;
 }
 
+/* A raftctl that was copied without the guard's program runs the same code itself. */
+static _Noreturn void become_guard(const struct lock_job *job)
+{
+    static const char beside[] = "/../libexec/dgraft/" GUARD_NAME;
+    char path[PATH_MAX + sizeof beside];
+    char socket[16];
+    if (realpath("/proc/self/exe", path) != NULL) {
+        memcpy(strrchr(path, '/'), beside, sizeof beside);
+        (void)snprintf(socket, sizeof socket, "%d", job->socket);
+        (void)fcntl(job->socket, F_SETFD, 0);
+        job->words[-2] = (char[]){GUARD_NAME}; /* they were raftctl's own arguments */
+        job->words[-1] = socket;
+        (void)execv(path, job->words - 2);
+    }
+    guard_run(job->socket, job->words);
+}
+
 bool lock_job_prepare(struct lock_job *job)
 {
     int ends[2];
-    job->raftctl = getpid();
     job->terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     (void)sigprocmask(SIG_BLOCK, NULL, &job->inherited_mask);
     (void)signal(SIGCHLD, SIG_DFL); /* if it is ignored, the command's status is lost */
@@ -39,12 +59,12 @@ bool lock_job_prepare(struct lock_job *job)
     (void)close(ends[job->guard == 0]);
     (void)setpgid(job->guard, job->guard); /* in both, so that a signal for raftctl's group does not reach the guard */
     if (job->guard == 0) {
-        lock_guard_run(job);
+        become_guard(job);
     }
     return true;
 }
 
-static bool send_order(const struct lock_job *job, struct lock_order order)
+static bool send_order(const struct lock_job *job, struct guard_order order)
 {
     return send(job->socket, &order, sizeof order, MSG_DONTWAIT | MSG_NOSIGNAL) == sizeof order;
 }
@@ -53,22 +73,18 @@ bool lock_job_start(struct lock_job *job, uint64_t fence, uint64_t end_ns)
 {
     sigset_t blocked = awaited_signals();
     (void)sigaddset(&blocked, SIGPIPE);
-    (void)sigaddset(&blocked, SIGTTOU); /* for lock_job_pass_terminal */
+    (void)sigaddset(&blocked, SIGTTOU); /* for guard_pass_terminal */
     (void)sigprocmask(SIG_BLOCK, &blocked, NULL);
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1); /* in case the guard is killed */
-    job->has_begun = send_order(job, (struct lock_order){.fence = fence, .end_ns = end_ns}) &&
-                     read(job->socket, &job->group, sizeof job->group) == sizeof job->group;
+    job->has_begun =
+        send_order(job, (struct guard_order){.fence = fence, .grace_ns = job->grace_ns, .end_ns = end_ns}) &&
+        read(job->socket, &job->group, sizeof job->group) == sizeof job->group;
     return job->has_begun;
 }
 
 void lock_job_extend(const struct lock_job *job, uint64_t end_ns)
 {
-    (void)send_order(job, (struct lock_order){.end_ns = end_ns});
-}
-
-bool lock_job_pass_terminal(const struct lock_job *job, pid_t from, pid_t to)
-{
-    return job->terminal >= 0 && tcgetpgrp(job->terminal) == from && tcsetpgrp(job->terminal, to) == 0;
+    (void)send_order(job, (struct guard_order){.end_ns = end_ns});
 }
 
 /* Gives the terminal to a command that has stopped for lack of it. Otherwise stops raftctl, so that its shell notices. */
@@ -77,12 +93,12 @@ static void follow_stop(const struct lock_job *job, int number)
     if (job->terminal < 0 || number == SIGSTOP) {
         return;
     }
-    if (number != SIGTSTP && lock_job_pass_terminal(job, getpgrp(), job->group)) {
+    if (number != SIGTSTP && guard_pass_terminal(job->terminal, getpgrp(), job->group)) {
         (void)kill(-job->group, SIGCONT);
         return;
     }
 
-    const bool had_terminal = lock_job_pass_terminal(job, job->group, getpgrp());
+    const bool had_terminal = guard_pass_terminal(job->terminal, job->group, getpgrp());
     sigset_t stop;
     sigset_t before;
     (void)sigemptyset(&stop);
@@ -93,7 +109,7 @@ static void follow_stop(const struct lock_job *job, int number)
 
     /* Without a shell, as under `ssh -t`, raftctl has not stopped, and no SIGCONT will come. */
     if (had_terminal) {
-        (void)lock_job_pass_terminal(job, getpgrp(), job->group);
+        (void)guard_pass_terminal(job->terminal, getpgrp(), job->group);
     }
     if (number == SIGTSTP) {
         (void)kill(-job->group, SIGCONT);
@@ -109,7 +125,7 @@ static bool hear_guard(struct lock_job *job, int options)
             job->guard = 0;
             job->has_ended_in_time = status == 0;
             if (WIFSIGNALED(status) && job->has_begun) {
-                lock_kill_descendants(job->group);
+                descendants_kill(job->group);
             }
         }
     }
@@ -117,7 +133,7 @@ static bool hear_guard(struct lock_job *job, int options)
     /* A socket whose peer has closed with unread orders reports that once, before its messages. */
     (void)getsockopt(job->socket, SOL_SOCKET, SO_ERROR, &status, &(socklen_t){sizeof status});
     while (recv(job->socket, &status, sizeof status, MSG_DONTWAIT) == sizeof status) {
-        if (status == LOCK_NOT_RUN) {
+        if (status == GUARD_NOT_RUN) {
             job->has_begun = false;
         } else if (!WIFSTOPPED(status)) {
             job->has_status = true;
@@ -127,7 +143,7 @@ static bool hear_guard(struct lock_job *job, int options)
         }
     }
     if (job->has_status || job->guard == 0) {
-        job->had_terminal = job->had_terminal || lock_job_pass_terminal(job, job->group, getpgrp());
+        job->had_terminal = job->had_terminal || guard_pass_terminal(job->terminal, job->group, getpgrp());
     }
     return job->guard > 0;
 }
@@ -138,7 +154,7 @@ bool lock_job_tend(struct lock_job *job, uint64_t wait_ns)
     const struct timespec wait = timespec_of_ns(job->guard > 0 ? wait_ns : 0);
     const int number = sigtimedwait(&awaited, NULL, &wait);
     if (number > 0 && number != SIGCHLD) {
-        (void)send_order(job, (struct lock_order){.signal = (uint64_t)number});
+        (void)send_order(job, (struct guard_order){.signal = (uint64_t)number});
     }
     return hear_guard(job, WNOHANG);
 }

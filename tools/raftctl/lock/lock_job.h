@@ -1,4 +1,4 @@
-/* Runs the command of `raftctl lock` as a job, in a process group of its own, and under a guard (lock_guard.h).
+/* Runs the command of `raftctl lock` as a job, in a process group of its own, and under a guard (guard.h).
  *
  * A job that was typed at a prompt gets the terminal at once. Any other gets it when it first needs it, because the
  * terminal may belong to a script or to the rest of a pipeline. */
@@ -10,13 +10,10 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#define LOCK_EXIT_CANNOT_RUN 126
-
 struct lock_job {
     char **words; /* the owner sets these two, and zeros the rest. The words are the last ones of main's arguments */
     uint64_t grace_ns;
 
-    pid_t raftctl;
     pid_t guard; /* 0: it has ended, and so has the job */
     int socket;
     pid_t group;  /* also the command's process */
@@ -42,9 +39,6 @@ bool lock_job_tend(struct lock_job *job, uint64_t wait_ns);
 
 /* Kills what is left of the job, and waits for the guard's end. */
 void lock_job_end(struct lock_job *job);
-
-/* Returns whether the terminal belonged to the group `from`. */
-bool lock_job_pass_terminal(const struct lock_job *job, pid_t from, pid_t to);
 
 /* Lets signals end raftctl again. */
 void lock_job_unblock(const struct lock_job *job);

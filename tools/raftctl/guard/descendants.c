@@ -1,5 +1,5 @@
-/* Walks /proc (lock_descendants.h). That may belong to an outer namespace, so its numbers are never given to kill. */
-#include "lock_descendants.h"
+/* Walks /proc (descendants.h). That may belong to an outer namespace, so its numbers are never given to kill. */
+#include "descendants.h"
 #include "wire/posix/clock.h"
 
 #include <errno.h>
@@ -74,7 +74,7 @@ static void visit_tree(const char *id, struct sweep *sweep)
     globfree(&lists);
 }
 
-bool lock_can_reach_descendants(void)
+bool descendants_are_reachable(void)
 {
     const int self = open("/proc/self", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     const bool can_signal = syscall(SYS_pidfd_send_signal, self, 0, NULL, 0) == 0;
@@ -82,19 +82,19 @@ bool lock_can_reach_descendants(void)
     return can_signal && access("/proc/thread-self/children", R_OK) == 0;
 }
 
-bool lock_session_goes_on(void)
+bool descendants_are_in_session(void)
 {
     struct sweep sweep = {.kind = SWEEP_SESSION};
     visit_tree("self", &sweep);
     return sweep.found > 0;
 }
 
-void lock_signal_leaders(int number)
+void descendants_signal_leaders(int number)
 {
     visit_tree("self", &(struct sweep){.kind = SWEEP_LEADERS, .signal = number});
 }
 
-void lock_signal_group(pid_t group, int number)
+void descendants_signal_group(pid_t group, int number)
 {
     siginfo_t child;
     if (waitid(P_PGID, (id_t)group, &child, WEXITED | WNOHANG | WNOWAIT) == 0) {
@@ -103,10 +103,10 @@ void lock_signal_group(pid_t group, int number)
 }
 
 /* A process that a walk has missed becomes a child of this one when its parent dies, and the next walk finds it. */
-void lock_kill_descendants(pid_t group)
+void descendants_kill(pid_t group)
 {
     const uint64_t until_ns = clock_now_ns(CLOCK_MONOTONIC) + NS_PER_S;
-    lock_signal_group(group, SIGKILL);
+    descendants_signal_group(group, SIGKILL);
     for (struct sweep sweep = {.found = 1}; sweep.found > sweep.refused && clock_now_ns(CLOCK_MONOTONIC) < until_ns;) {
         sweep = (struct sweep){.kind = SWEEP_ALL, .signal = SIGKILL};
         visit_tree("self", &sweep);
