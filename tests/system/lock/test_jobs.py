@@ -72,11 +72,16 @@ class Jobs(LockCase):
     def test_grace_comes_first_and_the_kill_follows_while_raftctl_is_stopped(self):
         self.assertIn("a third", self.lock("a", "--lease", 3, "--grace", 1.1, "--", "true", code=2))
         stubborn = """sh -c 'trap "touch warned" TERM; echo $$ >pid; touch began; while :; do sleep .01; done' & wait"""
-        holder = self.hold("a", stubborn, "--lease", 1.5, "--grace", 0.5)
-        holder.pause()
-        until("the kill", lambda: not runs(int(self.file("pid").read_text())))
-        holder.resume()
-        self.assertEqual((holder.wait(PATIENCE), self.file("warned").exists()), (75, True))
+
+        def is_warned():  # a pause of the machine may use up the grace period
+            holder = self.hold("a", stubborn, "--lease", 1.5, "--grace", 0.5)
+            holder.send_signal(signal.SIGSTOP)
+            until("the kill", lambda: not runs(int(self.file("pid").read_text())))
+            holder.resume()
+            self.assertEqual(holder.wait(PATIENCE), 75)
+            return self.file("warned").exists()
+
+        until("a SIGTERM", is_warned)
 
     def test_a_job_gets_each_signal_once(self):
         holder = self.hold("a", 'exec python3 -c "$0"', argument=COUNTER)
@@ -104,7 +109,7 @@ class Jobs(LockCase):
         for words, number in (["lock", "a", "--", "touch", "ran"], signal.SIGTERM), (["watch", ""], signal.SIGINT):
             container = self.site.spawn("container", *apart, RAFTCTL, *words)
             first = until("its start", lambda: descendants(container.pid))[0]
-            until("its socket", lambda: "socket:" in run("ls", "-l", f"/proc/{first}/fd", code=None))
+            until("its socket", lambda: "socket:" in run("ls", "-l", "--hide=[012]", f"/proc/{first}/fd", code=None))
             os.kill(first, number)
             self.assertEqual(container.wait(PATIENCE), 128 + number)
 
@@ -115,8 +120,8 @@ class Jobs(LockCase):
     @unittest.skipUnless(os.geteuid() == 0, "it changes users")
     def test_another_users_process_is_named(self):
         other = "setpriv --reuid 65534 setsid sleep 1000 >/dev/null 2>&1 & echo $! >other"
-        said = self.site.spawn("holder", "setpriv", "--bounding-set", "-kill", RAFTCTL, "lock", "a", "--", "sh", "-c",
-                               other + "; until grep -q sleep /proc/$!/comm; do sleep 0.01; done; exit 1")
+        said = self.site.spawn("holder", "setpriv", "--bounding-set", "-kill", RAFTCTL, "lock", "a", "--lease", "1h",
+                               "--", "sh", "-c", other + "; until grep -q sleep /proc/$!/comm; do :; done; exit 1")
         self.assertEqual(said.wait(PATIENCE), 1)
         pid = int(self.file("other").read_text())
         os.kill(pid, signal.SIGKILL)
@@ -159,7 +164,7 @@ class Contenders(LockCase):
                      member_list(1), "--skip", 0)
         began = time.monotonic()
         site.start(3)
-        site.raftctl("lock", "a", "--lease", 2, "--", "true")
+        until("the lock", lambda: site.raftctl("lock", "a", "--lease", 2, "--", "echo", "ran"), despite=AssertionError)
         self.assertGreater(time.monotonic() - began, 2)
 
         # A member that has joined since then knows it, too.

@@ -144,12 +144,15 @@ static bool reap_children(struct guard *guard)
         }
     }
 
-    if (child == 0 && guard->kill_at_ns != UINT64_MAX &&
-        (clock_now_ns(CLOCK_BOOTTIME) >= guard->kill_at_ns || !descendants_are_in_session())) {
-        descendants_kill(guard->group);
-        guard->kill_at_ns = UINT64_MAX;
+    const bool runs = child == 0 && (!guard->has_ended || guard->is_stopping || descendants_are_in_session());
+    if (child != 0 || guard->kill_at_ns == UINT64_MAX || (runs && clock_now_ns(CLOCK_BOOTTIME) < guard->kill_at_ns)) {
+        return runs;
     }
-    return child == 0 && (!guard->has_ended || guard->is_stopping || descendants_are_in_session());
+
+    /* What cannot be killed still keeps the lock, if it is in the session. */
+    descendants_kill(guard->group);
+    guard->kill_at_ns = UINT64_MAX;
+    return descendants_are_in_session();
 }
 
 /* Returns whether the job has ended in time. */
