@@ -277,3 +277,12 @@ struct driver_leadership dgraft_driver_leadership(const struct dgraft_driver *dr
         .own_term = leads ? core.term : 0,
         .is_behind = leads && (rebuilds || !dgraft_health_tracker_applied_this_term(&driver->health_tracker))};
 }
+
+bool dgraft_driver_is_behind(const struct dgraft_driver *driver)
+{
+    const struct base *base = &driver->base;
+    const dgraft_index applied = driver->applier.applied;
+    const bool is_current = base->term != 0 && applied >= base->commit && !driver->applier.state_lost &&
+                            dgraft_core_term_at(driver->core, applied) == base->term;
+    return !is_current && dgraft_driver_leadership(driver).is_behind;
+}

@@ -140,6 +140,8 @@ void dgraft_base_take_notice(struct base *base, const struct dgraft_action_notic
     dgraft_metrics_take_notice(&base->metrics, base->core, notice, base->now_ns);
     if (notice->kind == DGRAFT_NOTICE_ROLE) {
         base->leads = notice->after == DGRAFT_ROLE_LEADER;
+    } else if (notice->kind == DGRAFT_NOTICE_TERM) {
+        base->term = notice->after;
     } else if (notice->kind == DGRAFT_NOTICE_COMMIT) {
         base->commit = notice->after;
     }

@@ -85,6 +85,7 @@ struct base {
     dgraft_time_ns changed_at_ns;
     uint64_t last_id;    /* of the requests that the core was given */
     dgraft_index commit; /* from the core's notices */
+    dgraft_term term;    /* the same; 0 until it has changed */
     bool leads;
     bool turn_requested; /* the next turn is due at once */
     bool closing;

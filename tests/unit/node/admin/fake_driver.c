@@ -183,6 +183,11 @@ struct driver_leadership dgraft_driver_leadership(const struct dgraft_driver *dr
     return (struct driver_leadership){.own_term = leads ? 1 : 0, .is_behind = leads && driver->is_behind};
 }
 
+bool dgraft_driver_is_behind(const struct dgraft_driver *driver)
+{
+    return dgraft_driver_leadership(driver).is_behind;
+}
+
 uint64_t dgraft_driver_fingerprint(const struct dgraft_driver *driver)
 {
     return driver->status.identity.cluster + 1;
