@@ -14,13 +14,13 @@ add_library(simulator STATIC
     checks/sim_causes.c checks/sim_check.c checks/sim_check_disk.c checks/sim_check_sessions.c
     checks/sim_check_snapshot.c checks/sim_check_versions.c checks/sim_check_wire.c checks/sim_health.c
     checks/sim_linear.c checks/sim_members.c checks/sim_target.c checks/sim_tree.c
-    feed/sim_feed.c feed/sim_feed_check.c feed/sim_feed_consumers.c
+    feed/sim_feed.c feed/sim_feed_check.c feed/sim_feed_consumers.c feed/sim_feed_link.c
     host/sim_host.c
     kv/sim_kv.c kv/sim_kv_check.c kv/sim_kv_clients.c kv/sim_kv_locks.c kv/sim_kv_nodes.c kv/sim_kv_operator.c
     kv/sim_kv_steady.c kv/sim_kv_watch.c kv/sim_kv_world.c
     life/sim_callers.c life/sim_callers_balancer.c life/sim_callers_busy.c life/sim_callers_clients.c
-    life/sim_callers_overload.c life/sim_callers_program.c life/sim_callers_queue.c
-    life/sim_callers_recovery.c life/sim_callers_steady.c life/sim_callers_waiting.c
+    life/sim_callers_costly.c life/sim_callers_overload.c life/sim_callers_program.c life/sim_callers_queue.c
+    life/sim_callers_recovery.c life/sim_callers_search.c life/sim_callers_steady.c life/sim_callers_waiting.c
     life/sim_life.c life/sim_life_backup.c life/sim_life_fence.c life/sim_life_member.c life/sim_life_program.c
     life/sim_life_restore.c
     life/sim_life_system.c life/sim_life_world.c

@@ -259,6 +259,8 @@
     X(CALLERS_OVERLOAD, "overloads of queries")                                                                        \
     X(CALLERS_STEADY, "steady loads of a caller that fitted again after a fault")                                      \
     X(CALLERS_BUSY, "callers with hundreds of calls in flight")                                                        \
+    X(CALLERS_COSTLY, "busy callers whose calls became expensive")                                                     \
+    X(CALLERS_SEARCH, "searches for a leader among silent addresses")                                                  \
     X(CALLERS_EXTRA_OPENED, "extra sessions that were opened")                                                         \
     X(CALLERS_EXTRA_REFUSED, "extra sessions that a leader could not spare")                                           \
     X(CALLERS_EXTRA_EVICTED, "extra sessions that were evicted")                                                       \
@@ -289,6 +291,8 @@
     X(FEED_PARTIAL, "turns of a watched node whose store was partial")                                                 \
     X(FEED_RESTORED, "gaps in a feed because of a restore")                                                            \
     X(FEED_FORGOTTEN, "clusters that forgot their frozen consumers")                                                   \
+    X(FEED_NARROW, "narrow links that consumers shared with commands")                                                 \
+    X(FEED_RESTARTED, "rolling restarts that gave an absent consumer no gap")                                          \
     X(FEED_FAILOVER, "failovers that gave quiet consumers no gap")                                                     \
     X(ACT_TIMERS, "outages of a cluster with leases")                                                                  \
     X(TIMERS_ENDED, "leases that a due command ended")                                                                 \

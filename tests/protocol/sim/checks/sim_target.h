@@ -21,7 +21,9 @@
     X(OVERLOAD, "T-OVERLOAD")                                                                                          \
     X(CALL_OVERLOAD, "T-CALL-OVERLOAD")                                                                                \
     X(CALL_LOSS, "T-CALL-LOSS")                                                                                        \
-    X(CALL_WINDOW, "T-CALL-WINDOW")
+    X(CALL_WINDOW, "T-CALL-WINDOW")                                                                                    \
+    X(CALL_SEARCH, "T-CALL-SEARCH")                                                                                    \
+    X(FEED_LINK, "T-FEED-LINK")
 
 enum sim_target {
 #define SIM_TARGET_ENUM(name, text) SIM_TARGET_##name,

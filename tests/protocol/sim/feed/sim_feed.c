@@ -11,6 +11,8 @@
 #define FORGET_NS   (9 * NS_PER_S)  /* a waiter and then its prefix stay for three seconds, and until the next sweep */
 #define ROOMY_BYTES (UINT64_C(16) << 20)
 
+#define LARGE_RATE_MAX SIM_PERCENT(50)
+
 void sim_feed_operate(struct sim_feed *feed)
 {
     struct sim_life_world *world = feed->world;
@@ -188,7 +190,7 @@ static bool survives_restore(struct sim_feed *feed)
 
 static void draw_feed(struct sim_feed *feed, struct sim_life_world *world)
 {
-    static const uint32_t large_rates[] = {0, 0, SIM_PERCENT(3), SIM_PERCENT(50)};
+    static const uint32_t large_rates[] = {0, 0, SIM_PERCENT(3), LARGE_RATE_MAX};
     struct sim_random *random = world->random;
     feed->world = world;
     feed->salt = sim_random_next(random);
@@ -216,6 +218,10 @@ static bool is_followed(struct sim_life_world *world)
     world->feed = feed;
     draw_feed(feed, world);
     bool holds = sim_life_is_founded(world) && survives_faults(feed, 20000) && survives_faults(feed, 10000);
+    if (holds && feed->large_rate == LARGE_RATE_MAX && feed->ring_bytes == ROOMY_BYTES) {
+        holds = becomes_calm(world) && sim_feed_shares_link(feed) && catches_up(feed);
+    }
+
     const uint64_t scene = sim_random_below(world->random, 3);
     if (scene == 0) {
         holds = holds && forgets_frozen(feed);

@@ -6,6 +6,7 @@
  *   sim_feed.c            the scenes, and their rules
  *   sim_feed_consumers.c  the consumers and their calls
  *   sim_feed_check.c      the events, and the rules for answers
+ *   sim_feed_link.c       a link that is too narrow for the consumers
  *
  *   I-EVENTS  A page has exactly the matching events between its two cursors.
  *   I-NOW     "Now" is not before a command that was applied when its call began.
@@ -16,7 +17,10 @@
  *   I-FRESH   It does not say so if other events fill half of its ring. In a calm, no cursor of a steady consumer
  *             is older than 12 seconds, so that a failover gives it no gap.
  *   I-FROZEN  While all consumers are frozen, every command is DONE, and the members forget the consumers.
- *   L-FEED    Soon after the faults, every consumer has all events. */
+ *   L-FEED    Soon after the faults, every consumer has all events.
+ *
+ *   L-FEED-LINK  On a narrow link, consumers make no command fail, and each of them still gets pages.
+ *   T-FEED-LINK  Nine commands in ten then take less than 300 ms. */
 #ifndef SIM_FEED_H
 #define SIM_FEED_H
 
@@ -40,6 +44,7 @@ struct sim_feed_consumer {
     uint32_t cursor_restores; /* how many there had been when it got that */
     bool wants_state;         /* its next call is a query, as in dgraft_caller_query_at */
     uint32_t gaps;
+    uint32_t pages;
 
     struct client_request ask;
     uint8_t *payload;        /* NULL: no call is under way */
@@ -79,6 +84,7 @@ void sim_feed_note_loss(struct sim_feed *feed);
 /* sim_feed_consumers.c */
 /* Gives a consumer a new client, prefix and timeout. It keeps its cursor. */
 void sim_feed_reopen(struct sim_feed_consumer *consumer);
+void sim_feed_reopen_for(struct sim_feed_consumer *consumer, const char *prefix, uint64_t timeout_ns);
 void sim_feed_close(struct sim_feed_consumer *consumer);
 /* Lets it do nothing for so long, even within a call. */
 void sim_feed_freeze(struct sim_feed_consumer *consumer, uint64_t duration_ns);
@@ -87,6 +93,10 @@ void sim_feed_step(struct sim_feed_consumer *consumer);
 struct sim_feed_consumer *sim_feed_find(struct sim_feed *feed, const struct dgraft_address *address);
 void sim_feed_deliver(struct sim_feed_consumer *consumer, dgraft_node_id from, const struct dgraft_address *to,
                       const uint8_t *bytes, size_t size);
+
+/* sim_feed_link.c */
+/* Call it in a calm. Returns false after a finding. */
+bool sim_feed_shares_link(struct sim_feed *feed);
 
 /* sim_feed_check.c. The checks report their findings. */
 void sim_feed_publish(const struct sim_life_member *member, uint16_t number);

@@ -107,6 +107,7 @@ static void end_call(struct sim_feed_consumer *consumer)
         sim_feed_take_state(consumer);
     } else if (ask->outcome.state == CLIENT_DONE) {
         sim_feed_take_page(consumer);
+        consumer->pages += consumer->ask.outcome.answer_bytes > FEED_ANSWER_BYTES;
         consumer->wants_state = was_now && sim_random_chance(world->random, SIM_PERCENT(50));
     } else if (dgraft_client_has_gap(ask)) {
         const bool is_restored = consumer->cursor.cluster == consumer->feed->lost_cluster;
@@ -161,9 +162,17 @@ void sim_feed_reopen(struct sim_feed_consumer *consumer)
     struct sim_life_world *world = consumer->feed->world;
     const unsigned number = sim_feed_number(consumer);
     const bool lags = number >= SIM_FEED_STEADY && sim_random_chance(world->random, SIM_PERCENT(60));
-    sim_feed_close(consumer);
-    consumer->prefix = prefixes[number == 0 ? 0 : sim_random_below(world->random, sizeof prefixes / sizeof *prefixes)];
+    const char *prefix =
+        prefixes[number == 0 ? 0 : sim_random_below(world->random, sizeof prefixes / sizeof *prefixes)];
     consumer->pause_ns = lags ? sim_life_draw_ms(world, 100, 3000) : NS_PER_MS;
+    sim_feed_reopen_for(consumer, prefix, timeouts_ms[sim_random_below(world->random, 4)] * NS_PER_MS);
+}
+
+void sim_feed_reopen_for(struct sim_feed_consumer *consumer, const char *prefix, uint64_t timeout_ns)
+{
+    struct sim_life_world *world = consumer->feed->world;
+    sim_feed_close(consumer);
+    consumer->prefix = prefix;
 
     char list[SIM_LIFE_TEXT_BYTES];
     int used = 0;
@@ -180,7 +189,7 @@ void sim_feed_reopen(struct sim_feed_consumer *consumer)
                                           .draw = draw_number,
                                           .open_socket = open_socket};
     const struct client_config config = {.servers = list,
-                                         .timeout_ns = timeouts_ms[sim_random_below(world->random, 4)] * NS_PER_MS,
+                                         .timeout_ns = timeout_ns,
                                          .mode = CLIENT_PERSISTENT,
                                          .host = &consumer->host,
                                          .frontend = dgraft_client_caller_frontend()};

@@ -18,6 +18,7 @@
 
 #define EVICTIONS_EVERY 29u /* seeds; it is not drawn, so that every short campaign has this scene */
 #define STEADY_EVERY    7u
+#define SHARING_EVERY   3u
 
 static void upgrade_cluster(void *context)
 {
@@ -310,6 +311,12 @@ static bool serves_callers(struct sim_life_world *world)
         holds = answers_waiters(world);
     } else if (holds && ending >= 95) {
         holds = calls_succeed(world) && sim_callers_survive_overload(world, sim_callers_find_leader(world));
+    }
+
+    const bool is_plain = callers->balancer == SIM_BALANCER_NONE && !callers->may_lack && !callers->has_met_crowd;
+    if (holds && is_plain && callers->waiters == 0) {
+        holds = calls_succeed(world) && sim_life_wait(world, callers->copy_late_ns) &&
+                sim_callers_run_scene(world, seed % SHARING_EVERY == 0 ? sim_callers_turn_costly : sim_callers_search);
     }
 
     /* Late copies of requests arrive within this wait. */

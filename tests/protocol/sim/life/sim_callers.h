@@ -7,10 +7,12 @@
  *   sim_callers_balancer.c one address before all members, for callers that come by TCP
  *   sim_callers_busy.c     hundreds of calls in flight, and extra sessions
  *   sim_callers_clients.c  the callers, their host and their retries
+ *   sim_callers_costly.c   a busy caller whose calls become expensive
  *   sim_callers_overload.c more queries than a slow `query` can answer
  *   sim_callers_program.c  `accept`, `query` and replies, and the rules for calls
  *   sim_callers_queue.c    asynchronous calls, for the busy and the steady caller
  *   sim_callers_recovery.c one lost datagram, and the eviction of idle and paused callers
+ *   sim_callers_search.c   outages with silent addresses, and a distant leader
  *   sim_callers_steady.c   calls at a fixed rate, with the rules of sim_steady.h
  *   sim_callers_waiting.c  queries that `query` postpones
  *
@@ -35,6 +37,11 @@
  *   L-CALL-IDLE     A caller that is evicted after five idle seconds loses no command, even if answers are slow.
  *   T-CALL-WINDOW   In a calm cluster, a busy caller soon has hundreds of calls in flight.
  *   L-CALL-EXTRAS   Once it is idle, it closes its extra sessions.
+ *   L-CALL-SHARE    If its calls become expensive, another caller waits for less than half of them.
+ *   L-CALL-SEARCH   After an outage, a caller finds the leader within a lease's grace, beside any silent addresses.
+ *   T-CALL-SEARCH   That takes half a second and two round trips.
+ *   L-CALL-QUIET    During the outage, it asks each address at most three times a second.
+ *   L-CALL-FAR      It does not leave a leader whose answers take longer than 300 ms.
  *   L-CALL          Each try ends within its timeout. Soon after the faults, every command has an outcome and new calls
  *                   succeed, if the leader has the callbacks. */
 #ifndef SIM_CALLERS_H
@@ -128,6 +135,8 @@ struct sim_callers {
     bool has_met_crowd;
     struct sim_recovery *recovery;                  /* NULL: no scene of sim_callers_recovery.c is under way */
     struct sim_busy *busy;                          /* NULL: the first caller is not busy */
+    struct sim_search *search;                      /* NULL: no scene of sim_callers_search.c is under way */
+    uint64_t call_cost_ns;                          /* how long `apply` and `query` take for a caller */
     uint64_t answer_delay_ns;                       /* datagrams to the callers take so much longer */
     struct sim_overload *overload;                  /* NULL: none is under way */
     uint64_t replaced_ns[SIM_LIFE_MEMBERS_MAX + 1]; /* when each member last started or loaded a state */
@@ -166,6 +175,7 @@ bool sim_callers_busy_loses(struct sim_life_world *world, const uint8_t *bytes, 
 /* sim_callers_clients.c */
 /* Replaces the caller by a new one, which retries the commands that were under way. */
 void sim_callers_reopen(struct sim_callers_client *client);
+void sim_callers_reopen_with(struct sim_callers_client *client, const char *servers, uint64_t timeout_ns);
 void sim_callers_close(struct sim_callers_client *client);
 void sim_callers_wake(struct sim_callers_client *client, uint64_t at_ns);
 void sim_callers_set_idle(struct sim_callers_client *client, bool is_idle);
@@ -183,6 +193,13 @@ void sim_callers_step(struct sim_callers_client *client);
 void sim_callers_deliver(struct sim_life_world *world, dgraft_node_id from, const struct dgraft_address *to,
                          const uint8_t *bytes, size_t size);
 
+/* sim_callers_costly.c. This is a scene for sim_callers_run_scene. */
+bool sim_callers_turn_costly(struct sim_life_world *world);
+
+/* sim_callers_search.c. The first is such a scene, too. The second shows it a datagram of the caller. */
+bool sim_callers_search(struct sim_life_world *world);
+void sim_callers_search_note(struct sim_search *search, uint32_t receiver, const uint8_t *bytes, size_t size);
+
 /* sim_callers_overload.c */
 /* Call it after the faults. It does nothing without a leader that has the callbacks. Returns false after a finding. */
 bool sim_callers_survive_overload(struct sim_life_world *world, const struct sim_life_member *leader);
@@ -194,6 +211,10 @@ bool sim_callers_survive_losses(struct sim_life_world *world);
 bool sim_callers_survive_evictions(struct sim_life_world *world);
 bool sim_callers_survive_steadily(struct sim_life_world *world);
 bool sim_callers_survive_busily(struct sim_life_world *world);
+/* Lets the callers' own calls end, and runs a scene with a timeout that no call should reach. */
+bool sim_callers_run_scene(struct sim_life_world *world, bool (*scene)(struct sim_life_world *world));
+/* In a scene: makes a small call, and waits for its end. */
+bool sim_callers_make_call(struct sim_callers_client *client, uint32_t kind);
 /* In a scene: lets a crowd come until it has ended a session; returns whether the scene's first leader still leads. */
 bool sim_callers_evict_session(struct sim_life_world *world, uint64_t session);
 bool sim_callers_is_calm(struct sim_life_world *world);

@@ -330,15 +330,22 @@ void sim_callers_reopen(struct sim_callers_client *client)
     static const uint64_t timeouts_ms[] = {100, 400, 2000, 10000};
     struct sim_life_world *world = client->world;
     char list[SIM_LIFE_TEXT_BYTES];
-    char why[CLIENT_WHY_BYTES];
 
     sim_callers_close(client);
     list_servers(world, list);
     if (world->callers->balancer != SIM_BALANCER_NONE) {
         (void)snprintf(list, sizeof list, "tcp://" SIM_CALLERS_BALANCER);
     }
+    sim_callers_reopen_with(client, list, timeouts_ms[sim_random_below(world->random, 4)] * NS_PER_MS);
+}
 
-    client->timeout_ns = timeouts_ms[sim_random_below(world->random, 4)] * NS_PER_MS;
+void sim_callers_reopen_with(struct sim_callers_client *client, const char *servers, uint64_t timeout_ns)
+{
+    struct sim_life_world *world = client->world;
+    char why[CLIENT_WHY_BYTES];
+
+    sim_callers_close(client);
+    client->timeout_ns = timeout_ns;
     client->polls = world->callers->waiters > 0 && sim_random_chance(world->random, SIM_PERCENT(25));
     client->host = (struct client_host){.context = client,
                                         .clock = read_clock,
@@ -348,8 +355,8 @@ void sim_callers_reopen(struct sim_callers_client *client)
                                         .open_tcp = sim_callers_open_balancer,
                                         .relays = sim_callers_balancer_relays,
                                         .tag_peer = sim_callers_balancer_tag_peer};
-    sim_trace_line(&world->run->trace, 0, "callers: caller %u opens with %s", index_of(client), list);
-    const struct client_config options = {.servers = list,
+    sim_trace_line(&world->run->trace, 0, "callers: caller %u opens with %s", index_of(client), servers);
+    const struct client_config options = {.servers = servers,
                                           .timeout_ns = client->timeout_ns,
                                           .mode = CLIENT_PERSISTENT,
                                           .host = &client->host,

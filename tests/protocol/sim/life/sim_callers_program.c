@@ -79,6 +79,14 @@ static const char *accept_command(void *state, const void *command, size_t size,
     return command;
 }
 
+static void spend_cost(struct sim_life_member *member)
+{
+    const uint64_t cost_ns = member->world->callers->call_cost_ns;
+    if (cost_ns != 0) {
+        member->host.process.busy_until_ns = sim_host_clock_ns(&member->host) + cost_ns;
+    }
+}
+
 static void answer_query(void *state, const void *bytes, size_t size)
 {
     const struct sim_life_data *data = &((const struct sim_life_member *)state)->state.data;
@@ -93,6 +101,7 @@ static void answer_query(void *state, const void *bytes, size_t size)
     }
 
     write_reply(bytes, size);
+    spend_cost(state);
     sim_callers_spend_time(state, bytes, size);
 }
 
@@ -113,6 +122,7 @@ static size_t apply_command(void *state, const void *command, size_t size, void 
     }
 
     write_reply(command, size);
+    spend_cost(state);
     dgraft_put_u32(result, member->state.data.count);
     dgraft_put_u32((uint8_t *)result + 4, number);
     return 8;

@@ -44,6 +44,9 @@ bool sim_callers_intercept(struct sim_life_world *world, const struct dgraft_add
     if (recovery == NULL) {
         return false;
     }
+    if (world->callers->search != NULL && dgraft_sim_host_of(from) == SIM_CALLERS_HOST) {
+        sim_callers_search_note(world->callers->search, dgraft_sim_host_of(to), bytes, size);
+    }
     if (world->callers->busy != NULL && sim_callers_busy_loses(world, bytes, size)) {
         return true;
     }
@@ -110,7 +113,7 @@ static bool await_calls(struct sim_callers_client *client)
     return true;
 }
 
-static bool make_call(struct sim_callers_client *client, uint32_t kind)
+bool sim_callers_make_call(struct sim_callers_client *client, uint32_t kind)
 {
     sim_callers_begin_plain(client, kind);
     return await_calls(client);
@@ -130,7 +133,7 @@ static bool survives_loss(struct sim_callers_client *client)
     const uint64_t begun_ns = world->now_ns;
 
     recovery->lose_in = (uint32_t)sim_random_between(world->random, 1, 3);
-    if (!make_call(client, kind)) {
+    if (!sim_callers_make_call(client, kind)) {
         return false;
     }
 
@@ -155,7 +158,7 @@ static bool lose_datagrams(struct sim_life_world *world)
 {
     for (uint32_t i = 0; i < SIM_CALLERS_COUNT; i++) {
         struct sim_callers_client *client = &world->callers->clients[i];
-        if (!make_call(client, CALLER_SUBMIT) || !survives_loss(client) || !survives_loss(client)) {
+        if (!sim_callers_make_call(client, CALLER_SUBMIT) || !survives_loss(client) || !survives_loss(client)) {
             return false;
         }
     }
@@ -213,7 +216,7 @@ static bool evict_paused_caller(struct sim_life_world *world)
     struct sim_recovery *recovery = world->callers->recovery;
     struct sim_callers_client *client = paused_client(world);
     recovery->loses_answer = true;
-    bool holds = make_call(client, CALLER_SUBMIT);
+    bool holds = sim_callers_make_call(client, CALLER_SUBMIT);
     recovery->loses_answer = false;
     holds = holds && sim_callers_evict_session(world, client->calls[0].ask.session);
     if (holds && sim_callers_is_calm(world)) {
@@ -230,7 +233,7 @@ static bool evict_callers(struct sim_life_world *world)
 {
     struct sim_callers *callers = world->callers;
     for (struct sim_callers_client *client = callers->clients; client < paused_client(world); client++) {
-        if (!make_call(client, CALLER_SUBMIT)) {
+        if (!sim_callers_make_call(client, CALLER_SUBMIT)) {
             return false;
         }
     }
@@ -242,7 +245,7 @@ static bool evict_callers(struct sim_life_world *world)
     for (struct sim_callers_client *client = callers->clients; client < paused_client(world); client++) {
         const bool is_evicted =
             sim_callers_is_calm(world) && !has_session(sim_callers_find_leader(world), client->session);
-        if (!make_call(client, CALLER_SUBMIT)) {
+        if (!sim_callers_make_call(client, CALLER_SUBMIT)) {
             return false;
         }
         if (is_evicted && sim_callers_is_calm(world)) {
@@ -258,8 +261,7 @@ static bool evict_callers(struct sim_life_world *world)
     return true;
 }
 
-/* Lets the callers' own calls end, and runs a scene with a timeout that no call should reach. */
-static bool run_scene(struct sim_life_world *world, bool (*scene)(struct sim_life_world *world))
+bool sim_callers_run_scene(struct sim_life_world *world, bool (*scene)(struct sim_life_world *world))
 {
     struct sim_callers *callers = world->callers;
     struct sim_recovery recovery = {.term = leader_term(world)};
@@ -293,13 +295,13 @@ static bool run_scene(struct sim_life_world *world, bool (*scene)(struct sim_lif
 bool sim_callers_survive_losses(struct sim_life_world *world)
 {
     sim_trace_line(&world->run->trace, 0, "callers: single datagrams are lost");
-    return run_scene(world, lose_datagrams);
+    return sim_callers_run_scene(world, lose_datagrams);
 }
 
 bool sim_callers_survive_evictions(struct sim_life_world *world)
 {
     sim_trace_line(&world->run->trace, 0, "callers: idle and paused callers are evicted");
-    return run_scene(world, evict_callers);
+    return sim_callers_run_scene(world, evict_callers);
 }
 
 static bool load_first_caller(struct sim_life_world *world)
@@ -309,7 +311,7 @@ static bool load_first_caller(struct sim_life_world *world)
 
 bool sim_callers_survive_steadily(struct sim_life_world *world)
 {
-    return run_scene(world, load_first_caller);
+    return sim_callers_run_scene(world, load_first_caller);
 }
 
 static bool keep_first_caller_busy(struct sim_life_world *world)
@@ -319,5 +321,5 @@ static bool keep_first_caller_busy(struct sim_life_world *world)
 
 bool sim_callers_survive_busily(struct sim_life_world *world)
 {
-    return run_scene(world, keep_first_caller_busy);
+    return sim_callers_run_scene(world, keep_first_caller_busy);
 }

@@ -35,7 +35,8 @@
 #define SIM_LIFE_COMMANDS_MAX 4000u
 #define SIM_LIFE_HOLDERS      8u
 #define SIM_LIFE_PADDING_MAX  6000u
-#define SIM_LIFE_BACKUP_BYTES 65536u                  /* at most */
+#define SIM_LIFE_BACKUP_BYTES 65536u /* at most */
+#define SIM_LIFE_SLOW_NS      (300 * NS_PER_MS)
 #define SIM_LIFE_DATE_NS      (1800000000 * NS_PER_S) /* in 2027 */
 #define SIM_LIFE_TEXT_BYTES   128u                    /* for an address, a directory or a list of members */
 
@@ -166,9 +167,11 @@ struct sim_life_world {
     uint32_t places[SIM_LIFE_COMMANDS_MAX + 1]; /* of each command there, from 1; 0: it is not there */
     uint32_t done;                              /* the last place whose command was DONE */
     uint32_t failed;                            /* calls that were not DONE */
-    struct sim_life_backup backup;              /* the newest of this cluster */
-    struct sim_life_backup older_backup;        /* one of an earlier cluster */
-    struct sim_life_history older_history;      /* of that cluster */
+    uint32_t slow;                              /* calls that were DONE after more than SIM_LIFE_SLOW_NS */
+    uint64_t submitted_ns[SIM_LIFE_COMMANDS_MAX + 1];
+    struct sim_life_backup backup;         /* the newest of this cluster */
+    struct sim_life_backup older_backup;   /* one of an earlier cluster */
+    struct sim_life_history older_history; /* of that cluster */
     struct sim_life_fetch fetch;
     struct sim_callers *callers; /* NULL except in the act "callers" (sim_callers.h) */
     struct sim_archive *archive; /* the same, for "archive" (sim_archive.h) */
@@ -246,6 +249,8 @@ void sim_life_measure(struct sim_life_member *member);
 void sim_life_spawn(struct sim_life_member *member, void (*run)(void *member));
 void sim_life_start(struct sim_life_member *member);
 void sim_life_crash(struct sim_life_member *member, enum sim_crash how);
+/* Closes a member that is open, and starts it again soon. */
+void sim_life_restart(struct sim_life_member *member);
 /* Has the member look at what has arrived, or was asked of it. */
 void sim_life_wake(struct sim_life_member *member);
 void sim_life_step(struct sim_life_member *member, enum sim_host_event event);

@@ -135,6 +135,13 @@ void sim_life_crash(struct sim_life_member *member, enum sim_crash how)
     sim_life_later(world, sim_life_draw_ms(world, 1, world->is_faulty ? 800 : 100), SIM_LIFE_START, member->id);
 }
 
+void sim_life_restart(struct sim_life_member *member)
+{
+    sim_trace_line(&member->world->run->trace, member->id, "life: closes");
+    sim_host_end(&member->host);
+    sim_life_later(member->world, sim_life_draw_ms(member->world, 1, 100), SIM_LIFE_START, member->id);
+}
+
 void sim_life_wake(struct sim_life_member *member)
 {
     if (member->host.process.runs && member->host.process.replica == NULL) {

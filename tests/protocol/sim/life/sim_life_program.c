@@ -229,6 +229,7 @@ static void take_end(void *argument, enum dgraft_replica_end end, const struct d
     if (world->places[number] == 0) {
         sim_life_fail(member, "I-ONCE", "has done command %u, which no state has", number);
     }
+    world->slow += world->now_ns > world->submitted_ns[number] + SIM_LIFE_SLOW_NS;
     world->done = dgraft_max32(world->done, world->places[number]);
 }
 
@@ -243,6 +244,7 @@ void sim_life_submit(struct sim_life_world *world)
     }
 
     dgraft_put_u32(command + size - 4, ++world->submitted);
+    world->submitted_ns[world->submitted] = world->now_ns;
     const enum dgraft_replica_start start =
         dgraft_replica_submit_async(member->host.process.replica, command, size, &options);
     if (start != DGRAFT_REPLICA_STARTED) {
