@@ -437,6 +437,9 @@ enum client_sender dgraft_client_status_poll_take(struct client_engine *client, 
     if (!is_own) {
         return CLIENT_SENDER_OTHER;
     }
+    if (report.leader != 0) {
+        dgraft_client_survey_take(client, frame, report.leader, now_ns);
+    }
     return client->cluster.number != 0 ? CLIENT_SENDER_OWN : CLIENT_SENDER_LIKELY;
 }
 

@@ -135,7 +135,7 @@ static void fake_request(struct fake *fake, const struct dgraft_address *to,
         fake->manner = fake->later;
     }
     fake->last_client = request->client;
-    fake->last_sequence = request->sequence;
+    fake->last_sequence = request->kind != DGRAFT_ADMIN_STATUS ? request->sequence : fake->last_sequence;
     fake->last_kind = request->kind;
     fake->last_payload_bytes = request->payload_bytes;
     free(fake->last_payload);

@@ -34,7 +34,7 @@ struct fake {
     const char *points_to; /* of POINTS */
     unsigned requests;     /* arrived */
     uint64_t last_client;
-    uint64_t last_sequence;
+    uint64_t last_sequence; /* not of a question for the status */
     uint32_t last_kind;
     unsigned last_payload_bytes;
     uint8_t *last_payload; /* of the newest request */

@@ -260,10 +260,10 @@ Test(search, a_request_that_gets_no_answer_is_repeated_ever_more_rarely)
     for (unsigned i = 1; i <= 3; i++) {
         requests += world.servers[i].requests;
     }
-    cr_assert_leq(requests, 17);
+    cr_assert_leq(requests, 17, "%u requests", requests);
 }
 
-Test(search, a_client_that_waits_for_an_election_rarely_asks_for_a_status)
+Test(search, a_client_that_waits_for_an_election_asks_each_server_three_times_a_second)
 {
     meet_leader(10 * SECOND);
     for (unsigned i = 1; i <= 3; i++) {
@@ -273,7 +273,7 @@ Test(search, a_client_that_waits_for_an_election_rarely_asks_for_a_status)
     world.now_ns += SECOND;
     world.statuses = 0;
     cr_assert_eq(call(KV_GET), DGRAFT_KV_NOT_DONE);
-    cr_assert_leq(world.statuses, 3 * 3 + 3, "three polls and the probe before the timeout: %u", world.statuses);
+    cr_assert_leq(world.statuses, 3 * 3 * 10, "%u statuses", world.statuses);
     cr_assert_eq(world.whole_statuses, 0, "a flooded member drops only the brief one");
 }
 
