@@ -42,6 +42,7 @@ static void try_number(const char *text)
     const unsigned long long expected = strtoull(text, &end, 10);
     const bool valid = text[0] >= '0' && text[0] <= '9' && *end == '\0' && errno == 0;
     require(cli_number(text, 0, UINT64_MAX, &number) == valid && (!valid || number == expected));
+    require(cli_index(text, 64, &number) || !(valid && expected >= 1 && expected <= 64));
     require(cli_number(text, 1, 64, &number) == (valid && expected >= 1 && expected <= 64));
 }
 

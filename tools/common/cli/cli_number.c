@@ -1,5 +1,9 @@
 #include "cli_number.h"
 
+#include <string.h>
+
+#define SPACES " \t\r\n"
+
 bool cli_number(const char *text, uint64_t min, uint64_t max, uint64_t *out)
 {
     uint64_t value = 0;
@@ -24,4 +28,18 @@ bool cli_number(const char *text, uint64_t min, uint64_t max, uint64_t *out)
 
     *out = value;
     return true;
+}
+
+bool cli_index(const char *text, uint64_t max, uint64_t *out)
+{
+    char digits[24];
+    text += strspn(text, SPACES);
+    const size_t length = strcspn(text, SPACES);
+    if (length >= sizeof digits || text[length + strspn(text + length, SPACES)] != '\0') {
+        return false;
+    }
+
+    memcpy(digits, text, length);
+    digits[length] = '\0';
+    return cli_number(digits, 1, max, out);
 }

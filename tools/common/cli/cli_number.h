@@ -9,4 +9,7 @@
  * a space, a letter after it, too many digits. */
 bool cli_number(const char *text, uint64_t min, uint64_t max, uint64_t *out);
 
+/* The same for an index, from 1 on. It may have been cut from raftctl's output, so white space around it is ignored. */
+bool cli_index(const char *text, uint64_t max, uint64_t *out);
+
 #endif

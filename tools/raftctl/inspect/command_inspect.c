@@ -58,7 +58,7 @@ static uint64_t index_or_misuse(const char *name, const char *text, const struct
 {
     char escaped[80];
     uint64_t value = 0;
-    if (!cli_number(text, 1, UINT64_MAX - 1, &value)) {
+    if (!cli_index(text, UINT64_MAX - 1, &value)) {
         argp_error(state, "%s wants an index: a number from 1 on, not '%s'", name,
                    cli_escape_text(text, escaped, sizeof(escaped)));
     }

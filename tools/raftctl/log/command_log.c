@@ -94,7 +94,7 @@ static void misuse(const struct argp_state *state, const char *name, const char 
 static uint64_t index_or_misuse(const struct argp_state *state, const char *name, const char *text)
 {
     uint64_t value = 0;
-    if (!cli_number(text, 1, DGRAFT_RECORD_NUMBER_MAX, &value)) {
+    if (!cli_index(text, DGRAFT_RECORD_NUMBER_MAX, &value)) {
         misuse(state, name, "a number from 1 on", text);
     }
     return value;

@@ -10,11 +10,15 @@
 #include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <poll.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #define CURSOR_TEXT_BYTES 40u
+#define SPACES            " \t\r\n"
 
 struct arguments {
     struct client_options client;
@@ -36,13 +40,15 @@ static const struct argp_option options[] = {
 static bool parse_cursor(const char *text, struct dgraft_feed_cursor *cursor)
 {
     char *end = NULL;
+    text += strspn(text, SPACES);
     errno = 0;
     cursor->cluster = strtoull(text, &end, 16);
     if (!isxdigit((unsigned char)text[0]) || *end != ':' || !isdigit((unsigned char)end[1])) {
         return false;
     }
     cursor->index = strtoull(end + 1, &end, 10);
-    return *end == '\0' && errno == 0 && cursor->cluster != 0 && cursor->index <= DGRAFT_RECORD_NUMBER_MAX;
+    return end[strspn(end, SPACES)] == '\0' && errno == 0 && cursor->cluster != 0 &&
+           cursor->index <= DGRAFT_RECORD_NUMBER_MAX;
 }
 
 static error_t parse(int key, char *argument, struct argp_state *state)
@@ -174,6 +180,19 @@ static bool print_event(void *context, const struct dgraft_feed_event *event)
            (has_topic(event->kind) || fflush(stdout) == 0);
 }
 
+/* The watch may print nothing for hours, so no write would reveal that a pipe has lost its reader. The process then
+ * ends as that write would have ended it. */
+static void *await_end_of_reader(void *unused)
+{
+    struct pollfd output = {.fd = STDOUT_FILENO};
+    while (poll(&output, 1, -1) < 0 && errno == EINTR) {
+    }
+    if ((output.revents & (POLLERR | POLLHUP)) != 0) {
+        _exit(EXIT_SUCCESS);
+    }
+    return unused;
+}
+
 int command_watch(int argc, char **argv)
 {
     struct arguments arguments = {.client = {.timeout_seconds = 10}, .prefix = "", .lists = true};
@@ -192,6 +211,11 @@ int command_watch(int argc, char **argv)
     if (client == NULL) {
         (void)fprintf(stderr, "%s: %s\n", argv[0], why); /* the library has escaped it */
         return EXIT_MISUSE;
+    }
+
+    pthread_t thread;
+    if (pthread_create(&thread, NULL, await_end_of_reader, NULL) == 0) {
+        (void)pthread_detach(thread);
     }
 
     struct kv_watch watch = {.mode = arguments.lists ? WATCH_ANY : WATCH_CHANGES,

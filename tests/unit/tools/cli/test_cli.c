@@ -136,3 +136,10 @@ Test(quote, gives_a_shell_each_byte_back)
     cr_assert_eq(pclose(shell), 0);
     cr_assert_str_eq(printed, expected);
 }
+
+Test(number, an_index_may_have_white_space_around_it)
+{
+    uint64_t index = 0;
+    cr_assert(cli_index(" 15 \r\n", 20, &index) && index == 15);
+    cr_assert_not(cli_index("1 5", 20, &index) || cli_index(" ", 20, &index) || cli_index("0", 20, &index));
+}

@@ -78,6 +78,15 @@ Test(when, takes_what_date_and_systemctl_print, .init = live_in_berlin)
     expect("1500 s", NOW - 1500 * S, 1);
 }
 
+Test(when, takes_what_raftctl_prints, .init = live_in_berlin)
+{
+    expect("20260301T000203Z", (MARCH + 123) * S, S);
+    expect("20260301T000203Z-00000000000000000042\r\n", (MARCH + 123) * S, S);
+    expect("1772323200250", MARCH * S + S / 4, S / 1000);
+    expect("1772323200250000007", MARCH * S + S / 4 + 7, 1);
+    expect("@1772323200250", MARCH * S + S / 4, S / 1000);
+}
+
 Test(when, tells_a_repeated_hour_by_the_name_of_the_zone, .init = live_in_berlin)
 {
     expect("2026-10-25 02:30 CEST", (MARCH + 238 * UINT64_C(86400) + 1800) * S, 60 * S);

@@ -235,9 +235,24 @@ static bool is_relative(const char *text, const struct cli_when_fields *typed)
     return text[0] == '+' || text[0] == '-' || ((after != text || text[0] == '.') && !has_date && !has_dots);
 }
 
+/* Rewrites ISO 8601's basic form, 20270105T142345Z, with dashes and colons. The name of an archive's folder begins with
+ * it, and the rest of such a name is dropped. */
+static void extend_basic_form(char text[TEXT_BYTES])
+{
+    char basic[TEXT_BYTES];
+    if (strspn(text, DIGITS) != 8 || (text[8] != 'T' && text[8] != 't') || strspn(text + 9, DIGITS) != 6) {
+        return;
+    }
+
+    memcpy(basic, text, sizeof basic);
+    const bool is_name = strncmp(basic + 15, "Z-", 2) == 0;
+    (void)snprintf(text, TEXT_BYTES, "%.4s-%.2s-%.2sT%.2s:%.2s:%.2s%.100s", basic, basic + 4, basic + 6, basic + 9,
+                   basic + 11, basic + 13, is_name ? "Z" : basic + 15);
+}
+
 enum cli_when_fault cli_when_parse(const char *text, uint64_t now_ns, struct cli_when *out)
 {
-    char copy[TEXT_BYTES];
+    char copy[TEXT_BYTES] = "";
     struct cli_when_fields typed;
     *out = (struct cli_when){now_ns, now_ns};
     if (!copy_trimmed(text, copy) || copy[0] == '\0') {
@@ -246,9 +261,20 @@ enum cli_when_fault cli_when_parse(const char *text, uint64_t now_ns, struct cli
     if (dgraft_same_letters(copy, "now")) {
         return CLI_WHEN_OK;
     }
+
+    /* JSON output has milliseconds or nanoseconds since 1970. As seconds, these would be out of range. */
+    const char *number = copy[0] == '@' ? copy + 1 : copy;
+    const size_t digits = strspn(number, DIGITS);
+    if (number[digits] == '\0' && (digits == 13 || digits == 19)) {
+        char seconds[TEXT_BYTES];
+        (void)snprintf(seconds, sizeof seconds, "%.10s.%.9s", number, number + 10);
+        return parse_since_1970(seconds, out);
+    }
     if (copy[0] == '@') {
         return parse_since_1970(copy + 1, out);
     }
+
+    extend_basic_form(copy);
 
     /* `systemctl status` adds the age, which says less than the time: "...; 5min ago". */
     char *age = strchr(copy, ';');
