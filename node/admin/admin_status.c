@@ -408,6 +408,7 @@ static void add_health(struct dgraft_json *json, const struct dgraft_driver_stat
     dgraft_json_boolean(json, "restart_helps", driver->restart_helps);
     dgraft_json_nodes(json, "unfit", driver->unfit);
     dgraft_json_nodes(json, "unpromised", driver->unpromised);
+    dgraft_json_boolean(json, "timer_stuck", driver->timer_stuck);
     NUMBERS(json, {"disk_wait_ms", driver->disk_wait_ns / NS_PER_MS},
             {"commit_wait_ms", driver->commit_wait_ns / NS_PER_MS},
             {"snapshot_wait_ms", driver->snapshot_wait_ns / NS_PER_MS});

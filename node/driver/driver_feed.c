@@ -14,6 +14,12 @@ static struct feed_facts gather_facts(const struct dgraft_driver *driver)
                                .members = members->voters | members->outgoing | members->learners};
 }
 
+size_t dgraft_driver_page_bytes(const struct dgraft_driver *driver, const struct dgraft_address *to)
+{
+    /* A smaller page could leave in a datagram, which nothing paces. */
+    return dgraft_max_size(dgraft_sender_spare_page_bytes(&driver->sender, to, 1), FEED_PAGE_BYTES_MIN);
+}
+
 void dgraft_driver_note_archiver(struct dgraft_driver *driver)
 {
     dgraft_snapshotter_note_archiver(&driver->snapshotter);

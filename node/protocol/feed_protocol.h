@@ -6,7 +6,8 @@
  *
  * `through` is the next cursor, and `newest` the last entry that the leader has applied. FEED_NOW is a linearizable
  * read. Any other request waits until something follows its cursor. Refusals are those of caller_protocol.h: NOT_YET
- * while nothing does, QUEUED while it waits for its turn, and GAP if the leader cannot continue from the cursor.
+ * while nothing does, QUEUED while it waits for its turn, and GAP if the leader cannot continue from the cursor, or a
+ * read confirms that the cursor is beyond its log.
  *
  * LOG adds time u64, offset u32 and size u32 to the request. Its page has up to `size` bytes of whole records, as they
  * are stored. A larger record comes in parts: `through` stays until the last one, and `offset` counts the bytes before

@@ -150,6 +150,29 @@ void dgraft_feed_ring_reset(struct dgraft_feed_ring *ring, dgraft_index applied)
                                       .added_bytes = ring->added_bytes};
 }
 
+void dgraft_feed_ring_prepend(struct dgraft_feed_ring *ring, struct dgraft_feed_ring *older)
+{
+    if (older->floor >= ring->floor || older->through < ring->floor) {
+        dgraft_feed_ring_reset(older, 0);
+        return;
+    }
+
+    dgraft_feed_ring_settle(older, ring->floor);
+    struct feed_place place = dgraft_feed_ring_find(ring, ring->floor);
+    for (const uint8_t *at = dgraft_feed_ring_at(ring, place); at != NULL; at = dgraft_feed_ring_next(ring, &place)) {
+        struct dgraft_feed_event event;
+        (void)dgraft_feed_event_decode(at, feed_event_bytes(at), &event);
+        dgraft_feed_ring_add(older, &event);
+    }
+    dgraft_feed_ring_settle(older, ring->through);
+
+    dgraft_feed_ring_reset(ring, 0);
+    older->resets = ring->resets;
+    older->added_bytes = ring->added_bytes;
+    *ring = *older;
+    *older = (struct dgraft_feed_ring){.bytes_max = ring->bytes_max};
+}
+
 struct feed_place dgraft_feed_ring_find(const struct dgraft_feed_ring *ring, dgraft_index after)
 {
     struct feed_place place = {0, 0};

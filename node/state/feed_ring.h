@@ -53,6 +53,10 @@ void dgraft_feed_ring_settle(struct dgraft_feed_ring *ring, dgraft_index applied
 /* Frees all events, and continues after this entry. */
 void dgraft_feed_ring_reset(struct dgraft_feed_ring *ring, dgraft_index applied);
 
+/* Extends a ring backwards by the events of an older one, if that reaches up to its floor. Between batches only. Frees
+ * the older one in any case. */
+void dgraft_feed_ring_prepend(struct dgraft_feed_ring *ring, struct dgraft_feed_ring *older);
+
 /* Returns the place of the first event of a later entry. */
 struct feed_place dgraft_feed_ring_find(const struct dgraft_feed_ring *ring, dgraft_index after);
 

@@ -377,6 +377,16 @@ bool dgraft_sessions_has_timeout(const struct sessions *sessions, dgraft_index i
     return has_timeout(find(sessions, id), timeout_ns);
 }
 
+uint32_t dgraft_sessions_count_used(const struct sessions *sessions, uint64_t within_ns)
+{
+    uint32_t count = 0;
+    for (const struct session *session = sessions->latest;
+         session != NULL && sessions->time_ns - session->heard_ns < within_ns; session = session->before) {
+        count++;
+    }
+    return count;
+}
+
 uint32_t dgraft_sessions_list(const struct sessions *sessions, uint64_t timeout_ns, dgraft_index unused_after,
                               dgraft_index *ids, uint32_t max)
 {

@@ -19,6 +19,7 @@
 #define DGRAFT_ORIGIN_FILE        "origin.mark"
 #define DGRAFT_MEMBERS_FILE       "members.mark"
 #define DGRAFT_SESSIONS_FILE      "sessions.cache"
+#define DGRAFT_EVENTS_FILE        "events.cache"
 #define DGRAFT_LOST_FILE          "lost.mark"
 #define DGRAFT_REBUILT_FILE       "rebuilt.mark"
 #define DGRAFT_REBUILT_DRAFT      "rebuilt.mark.new"

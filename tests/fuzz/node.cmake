@@ -10,6 +10,9 @@ target_link_options(make_corpus_sessions PRIVATE -fsanitize=fuzzer-no-link)
 dgraft_fuzzer(snapshot INPUT_BYTES_MAX 8192 COVERS "snapshots, as a leader sends them"
               SOURCES targets/fuzz_snapshot.c LINKS dgraft::node)
 
+dgraft_fuzzer(event_cache INPUT_BYTES_MAX 1024 COVERS "the events that a member keeps across a restart"
+              SOURCES targets/fuzz_event_cache.c LINKS dgraft::node)
+
 # Wrote tests/fuzz/corpus/snapshot: run it again when the format changes.
 add_executable(make_corpus_snapshot EXCLUDE_FROM_ALL support/make_corpus_snapshot.c)
 dgraft_compile_options(make_corpus_snapshot)

@@ -17,6 +17,7 @@
 #define SILENCES_NARROW   3u
 #define SILENCES_LAST     16u /* timeouts in a row after which a client's messages are dropped: 6 to 10 seconds */
 #define CROWDED_NS        NS_PER_S
+#define CROWDED_ROUNDS    3u
 #define ACK_WAIT_SHARE    10u /* of give_up_ns: the longest wait for the answer to a message that was slow to send */
 #define WRITE_NS_PER_BYTE 16u /* the speed of a slow disk: while a receiver writes a message, it does not answer */
 
@@ -94,6 +95,27 @@ static void lose(struct dgraft_lane *lane, struct outgoing *message, uint32_t nu
     lane->flow.in_flight_bytes -= datagram_bytes(message, number);
 }
 
+static void note_queue(struct dgraft_fragments *fragments, const struct dgraft_lane *lane, dgraft_time_ns now_ns)
+{
+    if (!lane->peer) {
+        fragments->clients.queued_at_ns = now_ns;
+    }
+}
+
+/* A client that was briefly off its CPU acknowledges late, too, but only the pieces that were under way. */
+static void count_queued_round(struct dgraft_lane *lane, dgraft_time_ns now_ns, dgraft_time_ns trip_ns)
+{
+    if (lane->path.queued_ns != now_ns) {
+        lane->queued_rounds = 0;
+    } else if (lane->queued_rounds == 0 || now_ns - trip_ns >= lane->queued_round_ns) {
+        lane->queued_rounds++;
+        lane->queued_round_ns = now_ns;
+    }
+    if (lane->queued_rounds >= CROWDED_ROUNDS) {
+        lane->crowded_at_ns = now_ns;
+    }
+}
+
 /* Marks the pieces that later ones have overtaken as lost, in all messages: the end of one is overtaken by the next. */
 static void find_lost(struct dgraft_fragments *fragments, struct dgraft_lane *lane, dgraft_time_ns now_ns)
 {
@@ -111,6 +133,8 @@ static void find_lost(struct dgraft_fragments *fragments, struct dgraft_lane *la
                 lose(lane, message, i);
                 piece->overtaken = !piece->again;
                 fragments->stats.pieces_overtaken++;
+                note_queue(fragments, lane, now_ns);
+                lane->crowded_at_ns = now_ns;
                 dgraft_flow_lost(&lane->flow, &lane->bounds, piece->order);
             } else if (piece->sent_at_ns + late < lane->late_ns) {
                 lane->late_ns = piece->sent_at_ns + late;
@@ -184,12 +208,17 @@ static void note_round_trip(struct dgraft_fragments *fragments, struct dgraft_la
                             const struct newly_acked *newly_acked, dgraft_time_ns now_ns)
 {
     dgraft_path_measured(&lane->path, now_ns, newly_acked->trip_ns);
+    if (!lane->peer) {
+        dgraft_lane_pace_client(fragments, lane, now_ns);
+        count_queued_round(lane, now_ns, newly_acked->trip_ns);
+    }
     if (!lane->trickles) {
         dgraft_path_adapt_modestly(&lane->path, now_ns, newly_acked->trip_ns,
                                    lane->flow.in_flight_bytes + newly_acked->bytes);
     }
     if (lane->path.queued_ns == now_ns) {
         fragments->queued_until_ns = now_ns + CROWDED_NS;
+        note_queue(fragments, lane, now_ns);
     }
     /* A short queue never drains while several lanes share it, so a longer base is not believed then. */
     if (!lane->flow.crowded || lane->flow.base_ns == 0 || lane->path.delivery.base_ns < lane->flow.base_ns) {
@@ -243,6 +272,7 @@ enum dgraft_refusal dgraft_fragments_take_ack(struct dgraft_fragments *fragments
 
     fragments->stats.pieces_reordered += newly_acked.reordered;
     fragments->stats.peer_bytes += lane->peer ? newly_acked.bytes : 0;
+    fragments->clients.delivered_bytes += lane->peer ? 0 : newly_acked.bytes;
     dgraft_flow_acknowledged(&lane->flow, &lane->bounds, newly_acked.bytes);
     dgraft_delivery_add(&lane->path.delivery, now_ns, newly_acked.bytes);
     lane->advanced_ns = now_ns;

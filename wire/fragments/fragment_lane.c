@@ -96,6 +96,7 @@ static void remove_message(struct dgraft_fragments *fragments, struct dgraft_lan
 
     *at = message->next;
     lane->message_count--;
+    fragments->clients.lanes -= !lane->peer && lane->first == NULL;
     for (uint32_t i = message->base; i < message->unsent; i++) {
         const uint32_t bytes = datagram_bytes(message, i);
         if (message->pieces[i].state != ACKNOWLEDGED) {

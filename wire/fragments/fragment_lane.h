@@ -74,8 +74,11 @@ struct dgraft_lane {
     dgraft_time_ns timer_ns; /* when something must have been acknowledged */
     dgraft_time_ns pace_ns;  /* when all that was sent would have left at the rate of dgraft_flow_pace */
     dgraft_time_ns used_ns;
-    dgraft_time_ns advanced_ns; /* when a piece was last acknowledged */
-    uint64_t completed;         /* messages that were acknowledged in full */
+    dgraft_time_ns advanced_ns;     /* when a piece was last acknowledged */
+    dgraft_time_ns crowded_at_ns;   /* when it last stood in a lasting queue, or lost a piece; 0: never */
+    dgraft_time_ns queued_round_ns; /* when the last of `queued_rounds` ended */
+    uint32_t queued_rounds;         /* round trips in a row that have met a queue */
+    uint64_t completed;             /* messages that were acknowledged in full */
 };
 
 static inline uint32_t datagram_bytes(const struct outgoing *message, uint32_t number)
@@ -113,8 +116,11 @@ enum dgraft_status dgraft_lane_add(struct dgraft_fragments *fragments, dgraft_ti
 size_t dgraft_lane_sendable_now(struct dgraft_fragments *fragments, const struct dgraft_lane *lane,
                                 dgraft_time_ns now_ns);
 
+/* Begins or ends the modest window of a client's lane, after a round trip was measured. */
+void dgraft_lane_pace_client(const struct dgraft_fragments *fragments, struct dgraft_lane *lane, dgraft_time_ns now_ns);
+
 /* Counts bytes that were sent against the pace. */
-void dgraft_lane_count_paced(const struct dgraft_fragments *fragments, struct dgraft_lane *lane, dgraft_time_ns now_ns,
+void dgraft_lane_count_paced(struct dgraft_fragments *fragments, struct dgraft_lane *lane, dgraft_time_ns now_ns,
                              size_t bytes);
 
 /* fragment_sender.c */

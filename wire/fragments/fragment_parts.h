@@ -30,7 +30,8 @@ struct dgraft_fragments {
     size_t crowded_window_bytes;     /* the window of that lane */
     dgraft_time_ns queued_until_ns;  /* a lane has met a queue a moment before this time */
     dgraft_time_ns quiet_ns;         /* the last time that a message began while no other was under way */
-    size_t non_peer_outgoing_bytes;  /* memory for messages being sent to addresses that are not peers' */
+    struct client_traffic clients;
+    size_t non_peer_outgoing_bytes; /* memory for messages being sent to addresses that are not peers' */
 
     /* Receiving. */
     struct dgraft_source *sources; /* the one heard last is first */

@@ -21,6 +21,23 @@ enum lane_pace {
 void dgraft_fragments_set_pace(struct dgraft_fragments *fragments, const struct dgraft_address *address,
                                enum lane_pace pace);
 
+/* The messages to all addresses that are not peers'. The owner sets the first two fields, and only reads the rest. */
+struct client_traffic {
+    uint64_t rate;                  /* bytes a second, which the lanes that meet a queue share; 0: no limit */
+    dgraft_time_ns modest_until_ns; /* until then, a lane that meets a queue avoids it from there on */
+    uint32_t lanes;                 /* that have messages under way */
+    uint64_t delivered_bytes;       /* since the opening */
+    dgraft_time_ns held_at_ns;      /* when a lane last had to wait for its part of the rate */
+    dgraft_time_ns queued_at_ns;    /* when one last met a long queue, or lost a piece; 0: never */
+    dgraft_time_ns repeated_at_ns;  /* when a client last repeated a piece that had arrived */
+};
+
+struct client_traffic *dgraft_fragments_client_traffic(struct dgraft_fragments *fragments);
+
+/* Returns how large a message a client can get soon, apart from the shared rate; 0: its lane meets a queue. */
+uint64_t dgraft_fragments_own_bytes(struct dgraft_fragments *fragments, dgraft_time_ns now_ns,
+                                    const struct dgraft_address *client);
+
 /* Between a client and a member, a *wide* lane has up to WIDE_MESSAGES_MAX messages under way, if they total no more
  * than WIDE_BYTES_MAX. Otherwise it has `incoming_per_source`, as any lane.
  *

@@ -491,6 +491,15 @@ static bool add_to_burst(struct dgraft_fragments *fragments, dgraft_time_ns now_
     return true;
 }
 
+/* The piece has arrived before, so its acknowledgement was lost, or is late. */
+static void note_repetition(struct dgraft_fragments *fragments, struct dgraft_source *source, dgraft_time_ns now_ns)
+{
+    source->singly_left = SINGLY_ACKS;
+    if (!source->peer) {
+        fragments->clients.repeated_at_ns = now_ns;
+    }
+}
+
 bool dgraft_fragments_take_piece(struct dgraft_fragments *fragments, dgraft_time_ns now_ns,
                                  const struct dgraft_datagram *datagram, const struct dgraft_fragment *piece,
                                  struct dgraft_datagram *message, enum dgraft_refusal *refusal)
@@ -504,7 +513,7 @@ bool dgraft_fragments_take_piece(struct dgraft_fragments *fragments, dgraft_time
     struct dgraft_incoming *incoming = source != NULL ? find_incoming(fragments, source, piece->message) : NULL;
     if (incoming == NULL && source != NULL && finished(source, piece->message)) {
         if (!burst) {
-            source->singly_left = SINGLY_ACKS;
+            note_repetition(fragments, source, now_ns);
             acknowledge_whole(fragments, source, piece);
         }
         return false;
@@ -536,7 +545,7 @@ bool dgraft_fragments_take_piece(struct dgraft_fragments *fragments, dgraft_time
         incoming->source->heard_ns = now_ns;
         incoming->heard_ns = now_ns;
     } else {
-        incoming->source->singly_left = SINGLY_ACKS;
+        note_repetition(fragments, incoming->source, now_ns);
     }
 
     /* A gap or a repeated piece is reported at once, so that the sender learns what to send again and what not. */

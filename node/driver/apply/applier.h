@@ -10,6 +10,7 @@
 #include "node/directory/marker_files.h"
 #include "node/driver/forward/forwarder.h"
 #include "node/driver/jobs/jobs.h"
+#include "node/state/feed_ring.h"
 #include "node/state/snapshot_loader.h"
 
 /* The most commands that the state machine gets at once. A larger batch would spread the cost of a call further, but
@@ -115,6 +116,12 @@ struct apply_cache {
     struct dgraft_snapshot_writer writer; /* its bytes, for the job */
 };
 
+/* What the process before this one has left, if it closed cleanly (event_cache.h). */
+struct apply_inherited {
+    dgraft_index applied;           /* by that process; 0: unknown */
+    struct dgraft_feed_ring events; /* until they join the program's ring; `through` 0: none */
+};
+
 struct applier {
     struct base *base;
     struct log *log;
@@ -159,6 +166,7 @@ struct applier {
     struct apply_stored stored;
     struct apply_cost cost;
     struct apply_cache cache;
+    struct apply_inherited inherited;
     struct apply_checkpoints checkpoints;
 };
 
@@ -239,6 +247,9 @@ void dgraft_applier_end_events(struct applier *applier);
 void dgraft_applier_omit_repeated(struct applier *applier, size_t commands);
 /* Call it before the ring is read. */
 void dgraft_applier_check_events(struct applier *applier);
+/* Take the file of events after a start, and write it at a clean close. */
+void dgraft_applier_load_events(struct applier *applier);
+void dgraft_applier_save_events(struct applier *applier);
 
 /* applier_unstored.c */
 

@@ -127,7 +127,7 @@ static bool rests(const struct feed *feed, const struct feed_waiter *waiter)
     return waiter->list == (waiter->prefix != NULL ? &waiter->prefix->resting : &feed->resting);
 }
 
-/* Only NOT_YET means that nothing has changed. While "now" is not confirmed, this leader may be cut off, and must not
+/* Only NOT_YET means that nothing has changed. While a read is not confirmed, this leader may be cut off, and must not
  * keep the client from looking for another one. */
 static void tell_to_wait(const struct feed *feed, const struct feed_waiter *waiter)
 {
@@ -135,6 +135,12 @@ static void tell_to_wait(const struct feed *feed, const struct feed_waiter *wait
         dgraft_feed_refuse(waiter->reply, rests(feed, waiter) && !feed->is_stalled ? CALLER_NOT_YET : CALLER_QUEUED,
                            "");
     }
+}
+
+/* Returns when the queues have their share of the time and of the link again. */
+static dgraft_time_ns serve_at_ns(const struct feed *feed)
+{
+    return dgraft_max(feed->next_at_ns, dgraft_sender_spare_at(feed->sender));
 }
 
 static void take_read(void *context, enum dgraft_status status, dgraft_node_id leader)
@@ -145,20 +151,23 @@ static void take_read(void *context, enum dgraft_status status, dgraft_node_id l
     dgraft_feed_move(waiter, &waiter->feed->queues[waiter->source]);
 }
 
-static void begin_wait(struct feed *feed, const struct feed_waiter *model)
+static void begin_wait(struct feed *feed, const struct feed_facts *facts, const struct feed_waiter *model)
 {
     struct feed_waiter *waiter = dgraft_feed_add_waiter(feed, model);
     if (waiter == NULL) {
         dgraft_feed_reply(model->reply, DGRAFT_CLIENT_BUSY, "", 0);
         return;
     }
-    if (waiter->asked.after != FEED_NOW) {
-        if (feed->next_at_ns > feed->base->now_ns) { /* or the client would send copies meanwhile */
+
+    /* Only a leader that is still in office can say what "now" is, or that a cursor has no place in the log. */
+    if (waiter->asked.after < feed->log->cache.end) {
+        if (serve_at_ns(feed) > feed->base->now_ns) { /* or the client would send copies meanwhile */
             tell_to_wait(feed, waiter);
         }
         return;
     }
 
+    waiter->confirms_term = facts->leadership.own_term;
     waiter->read = (struct dgraft_read){.context = waiter, .ready = take_read};
     dgraft_feed_move(waiter, &feed->confirming);
     const enum dgraft_status status = dgraft_reads_submit(feed->requests, &waiter->read);
@@ -175,7 +184,7 @@ static void admit_request(struct feed *feed, const struct feed_facts *facts, con
         return;
     }
     if (waiter == NULL) {
-        begin_wait(feed, model);
+        begin_wait(feed, facts, model);
         return;
     }
 
@@ -206,6 +215,18 @@ static bool is_silent(const struct feed *feed, const struct feed_waiter *waiter)
     return feed->base->now_ns > waiter->heard_at_ns + CALLER_FORGET_NS;
 }
 
+/* The cursor was beyond the log when its request came. The entries that have reached it since are other ones. */
+static void refuse_future_cursor(const struct feed_facts *facts, const struct feed_waiter *waiter)
+{
+    if (waiter->confirms_term == facts->leadership.own_term) {
+        dgraft_feed_refuse(waiter->reply, CALLER_GAP,
+                           waiter->source == FEED_OF_LOG ? FEED_SET_BACK_TEXT
+                                                         : "the cursor is beyond the leader's log");
+    } else {
+        send_away(waiter->reply, facts); /* the cursor may be from a leader in between */
+    }
+}
+
 static enum feed_outcome answer_waiter(struct feed *feed, const struct feed_facts *facts, struct feed_waiter *waiter)
 {
     if (is_silent(feed, waiter)) {
@@ -213,6 +234,10 @@ static enum feed_outcome answer_waiter(struct feed *feed, const struct feed_fact
     }
     if (!may_serve(feed, facts, waiter->source) || waiter->is_unconfirmed) {
         dismiss(feed, facts, waiter);
+        return FEED_ANSWERED;
+    }
+    if (waiter->confirms_term != 0 && waiter->asked.after != FEED_NOW) {
+        refuse_future_cursor(facts, waiter);
         return FEED_ANSWERED;
     }
     return waiter->source == FEED_OF_LOG ? dgraft_feed_answer_log(feed, facts, waiter)
@@ -355,14 +380,15 @@ void dgraft_feed_serve(struct feed *feed, const struct feed_facts *facts)
 {
     const dgraft_time_ns began_ns = dgraft_base_clock_ns(feed->base);
     wake_waiters(feed, facts);
-    if (!has_queued(feed) || feed->next_at_ns > feed->base->now_ns) {
+    if (!has_queued(feed) || serve_at_ns(feed) > feed->base->now_ns) {
         dgraft_feed_charge(feed, dgraft_base_clock_ns(feed->base) - began_ns);
         return;
     }
 
     do {
         serve_waiter(feed, facts, pick_next(feed));
-    } while (has_queued(feed) && dgraft_base_clock_ns(feed->base) - began_ns < SLICE_NS);
+    } while (has_queued(feed) && serve_at_ns(feed) <= feed->base->now_ns &&
+             dgraft_base_clock_ns(feed->base) - began_ns < SLICE_NS);
     dgraft_sender_flush_all(feed->sender); /* the system calls take most of the time */
 
     const dgraft_time_ns cost_ns = dgraft_base_clock_ns(feed->base) - began_ns;
@@ -388,5 +414,5 @@ dgraft_time_ns dgraft_feed_wake_at(const struct feed *feed)
     if (has_news(feed)) {
         return 0;
     }
-    return has_queued(feed) ? dgraft_min(feed->next_at_ns, feed->sweep_at_ns) : feed->sweep_at_ns;
+    return has_queued(feed) ? dgraft_min(serve_at_ns(feed), feed->sweep_at_ns) : feed->sweep_at_ns;
 }

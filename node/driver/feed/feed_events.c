@@ -4,8 +4,8 @@
 /* A page may end empty after so many events, so that one waiter does not take more than a slice of time. */
 #define SCANNED_MAX 16384u
 
-/* All queued waiters share this much, which takes a second or two. With full pages, a crowd's calls would time out
- * before their turn. */
+/* All waiters share at most this much, which takes a second or two on a fast link. With full pages, a crowd's calls
+ * would time out before their turn. */
 #define ROUND_BYTES ((size_t)32 * 1024 * 1024)
 
 struct page {
@@ -48,10 +48,14 @@ static bool add_command(struct feed *feed, const struct feed_prefix *prefix, con
     return true;
 }
 
-static struct page fill_page(struct feed *feed, const struct feed_prefix *prefix, dgraft_index after)
+static struct page fill_page(struct feed *feed, const struct feed_waiter *waiter)
 {
+    const struct feed_prefix *prefix = waiter->prefix;
+    const dgraft_index after = waiter->clear;
     const struct dgraft_feed_ring *ring = feed->ring;
-    const size_t share_bytes = ROUND_BYTES / feed->queues[FEED_OF_EVENTS].count; /* this waiter is among them */
+    const size_t waiters = feed->queues[FEED_OF_EVENTS].count + feed->blocked.count; /* this one is among them */
+    const size_t share_bytes = dgraft_min_size(
+        ROUND_BYTES / waiters, dgraft_sender_spare_page_bytes(feed->sender, &waiter->reply.to, waiters));
     struct page page = {
         .through = after, .size = FEED_ANSWER_BYTES, .size_max = dgraft_min_size(share_bytes, FEED_EVENTS_PAGE_BYTES)};
     struct feed_place place = {ring->count, 0};
@@ -112,7 +116,7 @@ enum feed_outcome dgraft_feed_answer_events(struct feed *feed, const struct feed
         return FEED_ANSWERED;
     }
 
-    const struct page page = fill_page(feed, waiter->prefix, waiter->clear);
+    const struct page page = fill_page(feed, waiter);
     if (page.is_last && page.size == FEED_ANSWER_BYTES && !dgraft_feed_is_due(feed, waiter)) {
         waiter->clear = page.through;
         return FEED_HAS_NOTHING;

@@ -27,8 +27,10 @@ bool dgraft_feed_has_room(const struct feed *feed, const struct dgraft_address *
     if (dgraft_sender_fits_datagram(feed->sender, size)) {
         return true;
     }
+
+    const uint32_t readers_max = dgraft_min32(FEED_READERS_MAX, dgraft_sender_spare_readers_max(feed->sender));
     return feed->unacknowledged_bytes < dgraft_sender_fragment_memory(feed->sender) / MEMORY_SHARE &&
-           (reader != NULL || feed->reader_count < FEED_READERS_MAX);
+           (reader != NULL || feed->reader_count < readers_max);
 }
 
 /* Takes the sender's present figure. A reader without bytes is replaced by the last one. */
@@ -49,6 +51,7 @@ static void update_reader(struct feed *feed, struct feed_reader *reader)
 void dgraft_feed_note_page(struct feed *feed, const struct dgraft_address *to, size_t size)
 {
     if (dgraft_sender_fits_datagram(feed->sender, size)) {
+        dgraft_sender_spare_count_page(feed->sender, size);
         return;
     }
 

@@ -1,6 +1,7 @@
 /* Serves the processes that follow the cluster (feed_protocol.h). Each open request is a *waiter*:
  *
  *     "now"      confirming --its read is ready--> queued --its turn--> answered
+ *                (so is a cursor beyond the log, with a gap)
  *     any other  queued --nothing follows its cursor--> resting --something does--> queued
  *                queued --too much is unacknowledged--> blocked --a page has arrived--> queued
  *
@@ -64,7 +65,8 @@ struct feed_waiter {
     const char *program;        /* its name, for the answer to "now" */
     dgraft_time_ns heard_at_ns;
     struct dgraft_read read;
-    bool is_unconfirmed; /* that read has failed */
+    dgraft_term confirms_term; /* in which that read began; 0: no read */
+    bool is_unconfirmed;       /* it has failed */
 };
 
 /* A prefix outlasts its waiters for some seconds. So the next request finds its events without reading all others. */

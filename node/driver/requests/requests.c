@@ -80,7 +80,7 @@ dgraft_time_ns dgraft_requests_wake_at(const struct requests *requests)
     if (dgraft_inbox_waits(requests)) {
         return 0;
     }
-    if (reads->queue.first != NULL && reads->groups_count < reads->groups_max) {
+    if (reads->queue.first != NULL && !reads->is_held && reads->groups_count < reads->groups_max) {
         return 0; /* these reads can be stepped, because a group is free */
     }
 

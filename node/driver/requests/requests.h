@@ -74,6 +74,7 @@ struct pending_proposals {
 
 struct pending_reads {
     struct read_queue queue; /* not stepped yet */
+    bool is_held;            /* nor now, because a timer is overdue (driver_timer.c) */
     struct read_group *groups;
     uint32_t groups_count;
     uint32_t groups_max;

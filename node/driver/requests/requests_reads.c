@@ -129,7 +129,7 @@ bool dgraft_reads_next_event(struct requests *requests, struct dgraft_event *eve
     }
 
     take_in_reads(requests);
-    if (requests->reads.queue.first == NULL) {
+    if (requests->reads.queue.first == NULL || requests->reads.is_held) {
         return false;
     }
 

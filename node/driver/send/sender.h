@@ -9,6 +9,7 @@
 #include "node/driver/peers/peers.h"
 #include "node/protocol/shared_datagram.h"
 #include "sender_flow.h"
+#include "sender_spare.h"
 #include "sender_yield.h"
 
 /* How many bytes of records may be in all datagrams of one SEND, and in a frame that is sent in fragments on any
@@ -49,6 +50,7 @@ struct sender {
     struct shared_datagram shared; /* of answers */
     struct sender_flow flow;
     struct sender_yield yield;
+    struct sender_spare spare;
 };
 
 /* sender.c */
@@ -66,7 +68,7 @@ void dgraft_sender_flush_all(struct sender *sender);
 void dgraft_sender_flush_appends(struct sender *sender);
 /* The same, if this module has sent anything since the last flush. */
 void dgraft_sender_flush_frames(struct sender *sender);
-/* Decides which followers yield, and sends and repeats fragments if that is due. */
+/* Decides who yields the link, and sends and repeats fragments if that is due. */
 void dgraft_sender_wake(struct sender *sender);
 /* Passes a fragment to one of the two sets of fragments, as dgraft_fragments_receive does. */
 bool dgraft_sender_reassemble(struct sender *sender, struct dgraft_fragments *fragments,

@@ -69,6 +69,8 @@ static bool send_answer(struct sender *sender, const struct dgraft_address *to,
                                           .piece_count = count_pieces(answer, padding),
                                           .singly = dgraft_answer_repeats_note(&sender->repeats, to, answer)};
 
+    dgraft_sender_spare_note_answer(sender, answer, answer_key(answer));
+
     /* Small answers that follow each other to one address share a datagram. Any other leaves by itself. */
     if (dgraft_shared_datagram_add(&sender->shared, sender_client_transport(sender), &frame)) {
         sender->frames_sent++;
@@ -88,16 +90,10 @@ bool dgraft_sender_answer(struct sender *sender, const struct dgraft_address *to
     return send_answer(sender, to, answer);
 }
 
-/* Clients share the peers' fragments, unless they have a transport of their own. */
-static struct dgraft_fragments *fragments_of_answers(const struct sender *sender)
-{
-    return sender->client_fragments != NULL ? sender->client_fragments : sender->fragments;
-}
-
 bool dgraft_sender_is_answering(struct sender *sender, const struct dgraft_address *to,
                                 const struct dgraft_client_answer *answer)
 {
-    return dgraft_fragments_has_key(fragments_of_answers(sender), sender->base->now_ns, to, answer_key(answer));
+    return dgraft_fragments_has_key(sender_answer_fragments(sender), sender->base->now_ns, to, answer_key(answer));
 }
 
 /* An answer without a payload is only a head, which every transport carries. Otherwise this assumes the largest
@@ -110,19 +106,19 @@ bool dgraft_sender_fits_datagram(const struct sender *sender, size_t payload_byt
 
 size_t dgraft_sender_unacknowledged_bytes(const struct sender *sender, const struct dgraft_address *to)
 {
-    return dgraft_fragments_bytes_to(fragments_of_answers(sender), to);
+    return dgraft_fragments_bytes_to(sender_answer_fragments(sender), to);
 }
 
 size_t dgraft_sender_outgoing_bytes(const struct sender *sender)
 {
     struct dgraft_fragments_stats stats;
-    dgraft_fragments_stats(fragments_of_answers(sender), &stats);
+    dgraft_fragments_stats(sender_answer_fragments(sender), &stats);
     return stats.outgoing_bytes;
 }
 
 void dgraft_sender_cancel_answers(struct sender *sender, const struct dgraft_address *to)
 {
-    dgraft_fragments_cancel(fragments_of_answers(sender), to);
+    dgraft_fragments_cancel(sender_answer_fragments(sender), to);
 }
 
 /* The driver gives this answer itself, within a turn. So it may use the transport even while the state machine runs. */

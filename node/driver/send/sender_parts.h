@@ -30,4 +30,10 @@ static inline struct dgraft_transport *sender_client_transport(const struct send
     return options->client_transport != NULL ? options->client_transport : options->transport;
 }
 
+/* Clients share the peers' fragments, unless they have a transport of their own. */
+static inline struct dgraft_fragments *sender_answer_fragments(const struct sender *sender)
+{
+    return sender->client_fragments != NULL ? sender->client_fragments : sender->fragments;
+}
+
 #endif

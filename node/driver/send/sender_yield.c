@@ -117,7 +117,28 @@ static enum lane_pace pace_of(const struct sender_yield *yield, dgraft_node_id i
     if (dgraft_node_set_has(yield->trickling, id)) {
         return LANE_TRICKLES;
     }
-    return dgraft_node_set_has(yield->yielding, id) ? LANE_AVOIDS_QUEUES : LANE_AT_FULL_SPEED;
+    return dgraft_node_set_has(yield->yielding | yield->unawaited, id) ? LANE_AVOIDS_QUEUES : LANE_AT_FULL_SPEED;
+}
+
+/* Returns the followers that no call waits for, if the others suffice for a commit. A follower's call ends only when
+ * that follower has the entry. With an even share of a full link it would fall behind by chance, and its calls would
+ * time out although their commands are committed. */
+static dgraft_node_set find_unawaited(const struct sender *sender)
+{
+    const struct base *base = sender->base;
+    const struct dgraft_membership *members = dgraft_core_membership(base->core);
+    dgraft_node_set awaited = dgraft_node_set_of(base->identity.node);
+    for (dgraft_node_set left = sender->peers->members.reached & ~sender->yield.far_behind; left != 0;
+         left &= left - 1) {
+        const dgraft_node_id id = dgraft_node_set_first(left);
+        if (base->now_ns < sender->yield.peers[id].waits_until_ns) {
+            awaited |= dgraft_node_set_of(id);
+        }
+    }
+
+    const bool suffice =
+        dgraft_node_set_majority(awaited, members->voters) && dgraft_node_set_majority(awaited, members->outgoing);
+    return suffice ? sender->peers->members.reached & ~awaited : 0;
 }
 
 void dgraft_sender_yield_update(struct sender *sender)
@@ -131,20 +152,26 @@ void dgraft_sender_yield_update(struct sender *sender)
         yield->far_behind = 0;
     }
 
-    const dgraft_node_set before = yield->yielding;
-    if (!dgraft_commit_watch_advances(&yield->watch, base->now_ns)) {
+    const dgraft_node_set before = yield->yielding | yield->unawaited;
+    const bool advances = dgraft_commit_watch_advances(&yield->watch, base->now_ns);
+    const bool is_late = dgraft_commit_watch_is_late(&yield->watch, base->now_ns);
+    if (!advances) {
         yield->yielding = 0; /* there are no commands, or the majority may need a follower that is behind */
-    } else if (dgraft_commit_watch_is_late(&yield->watch, base->now_ns)) {
+    } else if (is_late) {
         yield->yielding = yield->far_behind;
     } else {
         /* A follower yields until it has caught up. Each return to full speed would overflow the queue again. */
         yield->yielding &= yield->far_behind;
     }
-    yield->trickling = yield->yielding != 0 && detect_full_link(sender) ? yield->yielding : 0;
+
+    const bool is_full = (is_late || before != 0) && detect_full_link(sender);
+    yield->trickling = is_full ? yield->yielding : 0;
+    yield->unawaited = is_full && advances ? find_unawaited(sender) : 0;
+    yield->link_is_full = is_full && is_late;
 
     /* The fragments keep their pace, so it must also be reset for a follower that has stopped yielding. */
     const struct dgraft_transport *transport = base->options.transport;
-    for (dgraft_node_set left = before | yield->yielding; left != 0; left &= left - 1) {
+    for (dgraft_node_set left = before | yield->yielding | yield->unawaited; left != 0; left &= left - 1) {
         const dgraft_node_id id = dgraft_node_set_first(left);
         struct dgraft_address address;
         if (transport->ops->peer_address(transport, id, &address)) {
@@ -162,8 +189,7 @@ static uint64_t lacking_bytes(const struct peer_flow *peer, const struct dgraft_
     return dgraft_min(append->commit - append->prev.index, UINT32_MAX) * entry_bytes;
 }
 
-/* Returns the bytes per second that this node's link is seen to carry, to all peers together. */
-static uint64_t link_rate(const struct sender *sender)
+uint64_t dgraft_sender_link_rate(const struct sender *sender)
 {
     uint64_t rate = 0;
     for (dgraft_node_set left = sender->peers->members.reached; left != 0; left &= left - 1) {
@@ -183,7 +209,7 @@ static uint64_t near_bytes(const struct sender *sender, dgraft_node_id id)
     const bool program_waits = sender->base->now_ns < sender->yield.peers[id].waits_until_ns;
     const dgraft_time_ns near_ns =
         (program_waits ? WAITING_NEAR_NS : NEAR_NS) + 2 * sender->flow.peers[id].delivery.base_ns;
-    return dgraft_max(link_rate(sender) / 1000 * (near_ns / NS_PER_MS),
+    return dgraft_max(dgraft_sender_link_rate(sender) / 1000 * (near_ns / NS_PER_MS),
                       program_waits ? WAITING_NEAR_BYTES : NEAR_BYTES);
 }
 

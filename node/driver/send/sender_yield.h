@@ -6,6 +6,9 @@
  * not behind, those that yield only *trickle*: they have one small message in flight, and rest for about three times as
  * long as it took, or less if the link is fast.
  *
+ * On such a full link, the followers whose programs wait for commands come first, if they suffice for a commit. Clients
+ * yield on the same sign (sender_spare.h).
+ *
  * Once commits stop, the majority may need such a follower, and it yields no longer. */
 #ifndef DGRAFT_NODE_SENDER_YIELD_H
 #define DGRAFT_NODE_SENDER_YIELD_H
@@ -37,6 +40,8 @@ struct sender_yield {
     dgraft_node_set far_behind;
     dgraft_node_set yielding;
     dgraft_node_set trickling;
+    dgraft_node_set unawaited;      /* they slow down at a queue, too */
+    bool link_is_full;              /* it holds up a follower, and commits are late */
     dgraft_node_set held_up;        /* the link has held up their newest frame, */
     dgraft_node_set held_up_before; /* or the one before it */
     dgraft_time_ns heartbeats_late_until_ns;
@@ -51,6 +56,8 @@ bool dgraft_commit_watch_is_late(const struct commit_watch *watch, dgraft_time_n
 
 /* Decides which followers yield. Call it in every turn. */
 void dgraft_sender_yield_update(struct sender *sender);
+/* Returns the bytes a second that the link is seen to carry, to all peers together. */
+uint64_t dgraft_sender_link_rate(const struct sender *sender);
 /* Note how far behind the receivers of a SEND are: one of entries, and one of a snapshot. */
 void dgraft_sender_yield_note_entries(struct sender *sender, const struct dgraft_action_send *send);
 void dgraft_sender_yield_note_chunk(struct sender *sender, dgraft_node_id id);

@@ -766,6 +766,8 @@ struct dgraft_driver_status {
     /* On a leader with leases: the voters that have no leases or a shorter election timeout, or that it has not heard
      * since its start. While there are any, each read takes a round of heartbeats. */
     dgraft_node_set unpromised;
+    /* On a leader of replica.h: `next_due` keeps asking for the same command, which is therefore slowed down. */
+    bool timer_stuck;
 };
 
 /* Fills in the node's current status. Call it on the loop's thread. */

@@ -159,7 +159,8 @@ struct dgraft_replica_context {
     unsigned version; /* of the cluster's commands, from 1 on: the same on all members, like `index` */
 };
 
-/* For `apply` only: describes the command that it was given. Returns false anywhere else. */
+/* In `apply`, describes the command that it was given. In a read or a query, it describes the newest applied entry, so
+ * no later command has an earlier time; `caller_waits` is then false. Returns false anywhere else. */
 bool dgraft_replica_get_context(struct dgraft_replica_context *context);
 
 #define DGRAFT_REPLICA_NEVER UINT64_MAX
@@ -174,6 +175,13 @@ bool dgraft_replica_get_context(struct dgraft_replica_context *context);
  * A command that stays due is applied once a leader serves. It may come late, twice or needlessly, and slightly early if
  * a clock steps back, so `apply` must check the deadline against its own `time_ns`. To add such a command to a running
  * service, return DGRAFT_REPLICA_NEVER until `version` has risen.
+ *
+ * While a command is overdue, as after an outage, linearizable reads and queries wait for that one command, unless the
+ * log is full. Their context then has its time, so a read can skip the expired items that it has left for the next one.
+ *
+ * If the same command is due at the same time 100 times in a row, the leader slows it down to one a
+ * second, and the status says `timer_stuck`. To work off a longer backlog at full pace, let the command or its time
+ * change.
  *
  * Give each kind of deadline its own command. If a delayed job's command also ended leases, they would get no grace.
  *

@@ -95,5 +95,11 @@ void dgraft_callers_serve(struct dgraft_replica *replica, struct dgraft_driver *
     }
 
     own->heard_at_ns = now_ns;
-    dgraft_callers_decide(own, 0);
+    if ((asked->kind == CALLER_SUBMIT || asked->kind == CALLER_QUERY) && !dgraft_callers_join_source(own)) {
+        dgraft_callers_answer_plainly(own, DGRAFT_CLIENT_BUSY);
+    } else if (asked->kind == CALLER_SUBMIT) {
+        dgraft_callers_offer_command(own);
+    } else {
+        dgraft_callers_decide(own, 0);
+    }
 }

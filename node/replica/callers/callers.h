@@ -1,6 +1,7 @@
 /* Serves the requests of callers, which are not members (caller_protocol.h). Only the leader does.
  *
  *   callers.c            receives a request, or its repetition
+ *   callers_sources.c    holds it back behind its own caller's other requests
  *   callers_decisions.c  decides what becomes of it
  *   callers_program.c    calls `accept` and `query`
  *   callers_waiting.c    keeps a query that `query` has postponed
@@ -34,23 +35,26 @@
 #define CALLER_BYTES_MAX        ((size_t)64 * 1024 * 1024)  /* of their payloads together */
 #define CALLER_HELD_BYTES_MAX   ((size_t)128 * 1024 * 1024) /* of the answers that wait for the sender */
 #define CALLER_SESSIONS_MAX     2048u
-#define CALLER_OPENINGS_MAX     256u           /* under way */
-#define CALLER_ABANDONED_NS     (5 * NS_PER_S) /* a caller that still waits repeats its request more often */
+#define CALLER_OPENINGS_MAX     256u               /* under way */
+#define CALLER_ABANDONED_NS     (5 * NS_PER_S)     /* a caller that still waits repeats its request more often */
+#define CALLER_OVERDUE_NS       (2500 * NS_PER_MS) /* it is back by then, even if it asks other members */
 #define CALLER_BUCKETS          1024u
 #define CALLER_USER_BITS        65536u
 
 struct caller_request {
     struct dgraft_replica *replica;
-    struct reply to;       /* names the request. Without an address, this member closes an idle session */
-    struct iovec bytes;    /* a copy of the command or query */
-    uint32_t version;      /* that a command is meant for */
-    uint32_t timeout_ms;   /* of a query; 0: its caller cannot wait */
-    dgraft_term term;      /* in which this member led when it last decided about the request */
-    bool is_rejected;      /* by the program, and `reply` has the reason */
-    bool is_held;          /* it is done, and `bytes` has an answer for which the sender had no room */
-    bool is_postponed;     /* by the last run of `query` */
-    bool is_waiting;       /* it is in a list of struct caller_waiters */
-    uint64_t batches_seen; /* by its first run */
+    struct reply to;              /* names the request. Without an address, this member closes an idle session */
+    struct iovec bytes;           /* a copy of the command or query */
+    uint32_t version;             /* that a command is meant for */
+    uint32_t timeout_ms;          /* of a query; 0: its caller cannot wait */
+    dgraft_term term;             /* in which this member led when it last decided about the request */
+    bool is_rejected;             /* by the program, and `reply` has the reason */
+    bool is_held;                 /* it is done, and `bytes` has an answer for which the sender had no room */
+    bool is_postponed;            /* by the last run of `query` */
+    bool is_waiting;              /* it is in a list of struct caller_waiters */
+    bool has_passed;              /* it is a command that its source has passed on */
+    struct caller_source *source; /* NULL: it is neither a command nor a query, or it is done */
+    uint64_t batches_seen;        /* by its first run */
     struct call_reply reply;
     dgraft_time_ns heard_at_ns; /* when it last arrived */
     struct dgraft_proposal proposal;
@@ -63,6 +67,37 @@ struct caller_request {
 struct caller_list {
     struct caller_request *first;
     struct caller_request *last;
+};
+
+/* The commands and queries from one address. */
+struct caller_source {
+    struct dgraft_address address;
+    unsigned requests;
+    unsigned commands_passed;    /* that are not answered yet */
+    unsigned queries_passed;     /* that are in the list for `query` */
+    struct caller_list commands; /* these two are held back */
+    struct caller_list queries;
+    struct caller_source *next_in_bucket;
+    struct caller_source *next_holding;
+};
+
+struct caller_sources {
+    struct caller_source **buckets; /* CALLER_BUCKETS; NULL before the first request */
+    struct caller_source *newest;   /* of the last request; it stays even without any */
+    dgraft_time_ns heard_at_ns;     /* when that came */
+    struct caller_source *holding;  /* those that hold commands back */
+    bool has_room;                  /* one of these may be able to pass some on */
+    dgraft_time_ns cost_ns;         /* of `apply`, for each command */
+    dgraft_time_ns shared_until_ns; /* until then, another caller counts as using the cluster, */
+    dgraft_time_ns member_until_ns; /* or a member does */
+};
+
+/* The commands of one call of the state machine. */
+struct caller_batch {
+    size_t count; /* not 0 */
+    dgraft_time_ns began_ns;
+    dgraft_time_ns ended_ns;
+    bool has_members_command;
 };
 
 struct caller_waiters {
@@ -93,6 +128,7 @@ struct callers {
     size_t held_bytes;
     dgraft_time_ns swept_at_ns; /* when that list was last searched for requests that nobody repeats */
     dgraft_term term; /* in which this member led at the last collection that found a command ready; 0: it did not */
+    struct caller_sources sources;
     struct caller_replies replies;
     struct caller_waiters waiters;
     uint32_t sessions_seen; /* the size of the session table when the callers' sessions were last counted */
@@ -131,6 +167,23 @@ static inline bool dgraft_replica_takes_calls(const struct dgraft_replica *repli
 /* Handles a request of one of the kinds CALLER_. */
 void dgraft_callers_serve(struct dgraft_replica *replica, struct dgraft_driver *driver,
                           const struct dgraft_request *request);
+
+/* callers_sources.c */
+
+/* Counts a new command or query for its address. Returns false if there is no memory. */
+bool dgraft_callers_join_source(struct caller_request *request);
+/* Ends that. The request must be in no list. */
+void dgraft_callers_leave_source(struct caller_request *request);
+/* Decides about a new command, now or when its source has room. */
+void dgraft_callers_offer_command(struct caller_request *request);
+/* Decides about the commands for which there is room by now. */
+void dgraft_callers_pass_commands(struct dgraft_replica *replica);
+void dgraft_callers_note_applied(struct caller_sources *sources, struct caller_batch batch);
+/* Queues a query for `query`. */
+void dgraft_callers_offer_query(struct caller_request *request);
+/* Takes the query that should run next, and drops those that nobody waits for. Returns NULL if none is left. */
+struct caller_request *dgraft_callers_next_query(struct callers *callers, dgraft_time_ns now_ns);
+void dgraft_callers_free_sources(struct caller_sources *sources);
 
 /* callers_decisions.c */
 

@@ -69,7 +69,7 @@ void dgraft_callers_decide(struct caller_request *request, dgraft_term confirmed
                leadership.is_behind) { /* it hands over, and the caller follows; or it rebuilds its state */
         dgraft_callers_answer_plainly(request, DGRAFT_CLIENT_BUSY);
     } else if (kind == CALLER_QUERY) {
-        dgraft_callers_push(&request->replica->callers->queries, request);
+        dgraft_callers_offer_query(request);
     } else if (kind == CALLER_SUBMIT) {
         decide_command(request, sessions, applied, is_confirmed);
     } else if (caller_kind_opens(kind)) {

@@ -67,6 +67,7 @@ void dgraft_callers_release(struct caller_request *request)
 {
     struct callers *callers = request->replica->callers;
     *find_link(callers, &request->to.answer) = request->next_in_bucket;
+    dgraft_callers_leave_source(request);
     if (request->is_held) {
         callers->held_bytes -= request->bytes.iov_len;
     } else {
@@ -98,6 +99,7 @@ void dgraft_callers_hold(struct caller_request *request, const void *answer, siz
     request->bytes.iov_base = memcpy(copy, answer, size);
     request->bytes.iov_len = size;
     request->is_held = true;
+    dgraft_callers_leave_source(request);
     dgraft_reply_free(&request->reply);
     dgraft_callers_push(&callers->held, request);
 }
@@ -176,5 +178,6 @@ void dgraft_callers_free(struct callers *callers)
     }
     free(callers->requests);
     free((void *)callers->buckets);
+    dgraft_callers_free_sources(&callers->sources);
     dgraft_callers_replies_clear(&callers->replies);
 }

@@ -2,8 +2,7 @@
 #include "callers.h"
 
 #define REASON_BYTES_MAX 400u
-#define DELIVER_NS       (10 * NS_PER_MS)   /* then commands are applied again, and answers are sent */
-#define OVERDUE_NS       (2500 * NS_PER_MS) /* a waiting caller is back by then, even if it asks other members */
+#define DELIVER_NS       (10 * NS_PER_MS) /* then commands are applied again, and answers are sent */
 
 void dgraft_callers_reject(struct caller_request *request, const char *reason)
 {
@@ -51,20 +50,6 @@ static void deliver_commands(struct dgraft_replica *replica)
     dgraft_callers_time(replica, CALLBACK_ACCEPT, took_ns);
 }
 
-/* Queries run in order while the oldest one is still repeated. Otherwise the queue is longer than callers wait, and
- * the newest one is most likely to be of use. The oldest one then stays in place, as the sign that the overload lasts.
- * Returns NULL if no query is left. */
-static struct caller_request *pop_next_query(struct caller_list *queries, dgraft_time_ns now_ns)
-{
-    while (queries->first != NULL && now_ns > queries->first->heard_at_ns + CALLER_ABANDONED_NS) {
-        dgraft_callers_release(dgraft_callers_pop(queries));
-    }
-    if (queries->first != NULL && now_ns > queries->first->heard_at_ns + OVERDUE_NS) {
-        return dgraft_callers_pop_last(queries);
-    }
-    return dgraft_callers_pop(queries);
-}
-
 static void deliver_queries(struct dgraft_replica *replica, void (*query)(struct caller_request *request))
 {
     struct callers *callers = replica->callers;
@@ -76,7 +61,7 @@ static void deliver_queries(struct dgraft_replica *replica, void (*query)(struct
     dgraft_time_ns took_ns = 0;
     size_t answered_bytes = 0;
     do {
-        struct caller_request *request = pop_next_query(&callers->queries, began_ns);
+        struct caller_request *request = dgraft_callers_next_query(callers, began_ns);
         if (request == NULL) {
             break;
         }
@@ -107,6 +92,9 @@ void dgraft_callers_collect(struct dgraft_replica *replica, struct dgraft_driver
     }
 
     dgraft_callers_watch_waiters(replica, driver);
+    if (callers->sources.has_room) {
+        dgraft_callers_pass_commands(replica);
+    }
     if (callers->ready.first != NULL) {
         callers->term = dgraft_driver_leadership(driver).own_term;
     }

@@ -59,6 +59,17 @@ class Timers(Case):
         self.assertEqual((due.version, len(due.heard_ns), min(due.heard_ns)), (1, 65, due.serving_since_ns))
         self.assertAlmostEqual(due.serving_since_ns / 1e9, time.time(), delta=3600)
 
+    def test_a_read_after_an_outage_waits_for_the_command_and_gets_its_time(self) -> None:
+        alarm = Alarm()
+        alarm.next_due = lambda due: None
+        with alone(alarm) as replica:
+            replica.submit(b'set')
+        time.sleep(0.06)
+        with alone(Alarm()) as replica:
+            due_ns, context = replica.read(lambda state: (state.due_ns, dgraft.context()))
+        self.assertEqual(due_ns, 0)
+        self.assertGreaterEqual(context.time_ns, alarm.due_ns)
+
     def test_an_exception_is_logged_once_and_the_method_runs_again_after_a_second(self) -> None:
         state = Faulty(KeyError('first'), KeyError('second'), (0, b'at last'))
         with self.assertLogs('dgraft', 'ERROR') as logs, alone(state) as replica:

@@ -26,7 +26,7 @@ static void meet_targets(enum sim_act act, unsigned seeds, sim_target_set target
 
 #define BIT(name) SIM_TARGET_BIT(SIM_TARGET_##name)
 
-_Static_assert(SIM_TARGET_TOTAL == 10, "give a new target a test here");
+_Static_assert(SIM_TARGET_TOTAL == 12, "give a new target a test here");
 
 Test(targets, of_slow_links)
 {
@@ -50,7 +50,13 @@ Test(targets, of_a_members_calls)
 
 Test(targets, of_callers)
 {
-    meet_targets(SIM_ACT_CALLERS, 2, BIT(OVERLOAD) | BIT(CALL_OVERLOAD) | BIT(CALL_LOSS) | BIT(CALL_WINDOW));
+    meet_targets(SIM_ACT_CALLERS, 2,
+                 BIT(OVERLOAD) | BIT(CALL_OVERLOAD) | BIT(CALL_LOSS) | BIT(CALL_WINDOW) | BIT(CALL_SEARCH));
+}
+
+Test(targets, of_consumers)
+{
+    meet_targets(SIM_ACT_FEED, 2, BIT(FEED_LINK));
 }
 
 Test(targets, of_the_clients_of_raftd)

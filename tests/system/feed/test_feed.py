@@ -70,6 +70,10 @@ class Site(Nodes):
     def put(self, key, value="value"):
         return json.loads(self.ask("put", key, value, "--json"))["index"]
 
+    def applied(self, n):
+        report = json.loads(self.raftctl("status", "--json", "--node", n, "--servers", self.at[n], code=None))
+        return report["servers"][0]["status"]["applied"]
+
     def load(self, pairs):
         (self.directory / "pairs").write_text("".join(json.dumps({"key": k, "value": v}) + "\n" for k, v in pairs))
         self.ask("load", "--json", "pairs")
@@ -103,6 +107,50 @@ class Feed(unittest.TestCase):
         watcher.stop()
         last = site.put("a/missed")
         self.assertEqual(Watcher(site, "a/", "--from", watcher.cursor).reach(last).changes(), [("put", "a/missed")])
+
+    def test_a_rolling_restart_is_no_gap_and_a_damaged_cache_is_one(self):
+        site = self.site
+        site.found(3)
+        watcher = Watcher(site).reach(site.put("seen"))
+        watcher.stop()
+        site.load((f"large{i}", "x" * 700000) for i in range(5))
+        last = site.put("missed")
+        for n in site.at:
+            until("the entry", lambda: site.applied(n) >= last)
+            site.raftctl("snapshot", "--servers", site.at[n])
+            until("the snapshot", lambda: list(site.directory.glob(f"n{n}/snapshot-*")))
+            site.nodes[n].stop()
+            site.start(n)
+            until("the cache to be read", lambda: not (site.directory / f"n{n}/events.cache").exists())
+            site.ask("list")
+        again = Watcher(site, "--from", f" {watcher.cursor}\r\n").reach(last)
+        again.stop()
+        self.assertEqual(again.changes()[5:], [("put", "missed")])
+
+        for n in site.at:
+            site.nodes[n].stop()
+        for n in site.at:
+            cache = site.directory / f"n{n}/events.cache"
+            cache.write_bytes(cache.read_bytes().replace(b"missed", b"misled"))
+            site.start(n)
+        self.assertEqual(Watcher(site, "m", "--from", watcher.cursor).reach(last).changes(),
+                         [("reset", None), ("put", "missed"), ("ready", None)])
+
+    def test_a_cursor_beyond_the_log_is_a_gap(self):
+        site = self.site
+        site.found(1)
+        last = site.put("key")
+        cluster = Watcher(site).reach(last).cursor.split(":")[0]
+        self.assertIn("has a gap", site.ask("watch", "--no-list", "--from", f"{cluster}:{last + 1000}", code=1))
+
+    def test_a_watch_ends_with_its_reader(self):
+        site = self.site
+        site.found(1)
+        watch = site.spawn("watch", RAFTCTL, "watch", *site.client, stdout=subprocess.PIPE)
+        while not watch.stdout.readline().startswith(b"ready"):
+            pass
+        watch.stdout.close()
+        self.assertEqual(watch.wait(PATIENCE), 0)
 
     def test_a_frozen_watcher_lists_again_or_fails(self):
         site = self.site
@@ -183,7 +231,7 @@ class Feed(unittest.TestCase):
         site = self.site
         site.found(1, "--feed-mib", 0)
         self.assertIn("has turned that off", site.ask("watch", code=1))
-        for cursor in "", "12", "0:1", "ab:-1", "ab:1x", " ab:1", "1" * 17 + ":1":
+        for cursor in "", "12", "0:1", "ab:-1", "ab:1x", "ab: 1", "1" * 17 + ":1":
             self.assertIn("wants a cursor", site.ask("watch", "--from", cursor, code=2))
 
     def test_a_program_in_its_own_loop_needs_only_the_callers_key(self):

@@ -24,7 +24,7 @@ static bool first(const struct kv *kv, const struct kv_command *asked, struct kv
            begins_with(pair, asked);
 }
 
-size_t kv_list_write(const struct kv *kv, uint32_t kind, const struct kv_command *asked, uint8_t *out)
+size_t kv_list_write(const struct kv *kv, uint32_t kind, const struct kv_command *asked, uint8_t *out, size_t bytes_max)
 {
     size_t size = KV_LIST_HEAD_BYTES;
     struct kv_pair pair;
@@ -33,7 +33,7 @@ size_t kv_list_write(const struct kv *kv, uint32_t kind, const struct kv_command
     for (uint32_t keys = 0; more && keys < KV_LIST_KEYS_MAX; keys++) {
         const uint32_t value_bytes = kind == KV_LIST_VALUES ? pair.value_bytes : 0;
         const size_t pair_bytes = (size_t)KV_LIST_PAIR_BYTES + pair.key_bytes + value_bytes;
-        if (keys > 0 && size + pair_bytes > KV_LIST_BYTES) {
+        if (keys > 0 && size + pair_bytes > dgraft_min_size(bytes_max, KV_LIST_BYTES)) {
             break;
         }
         dgraft_put_u32(out + size, pair.key_bytes);

@@ -16,7 +16,9 @@
 #define KV_LIST_BYTES_MAX (KV_LIST_HEAD_BYTES + KV_LIST_PAIR_BYTES + KV_KEY_BYTES_MAX + KV_VALUE_BYTES_MAX)
 
 /* Writes the page for a request of this kind: the key in `asked` is the prefix, and the value is where to begin.
- * Returns its size, at most KV_LIST_BYTES_MAX. Takes as long as KV_LIST_KEYS_MAX look-ups. */
-size_t kv_list_write(const struct kv *kv, uint32_t kind, const struct kv_command *asked, uint8_t *out);
+ * `bytes_max` may lower KV_LIST_BYTES. Returns its size, at most KV_LIST_BYTES_MAX. Takes as long as KV_LIST_KEYS_MAX
+ * look-ups. */
+size_t kv_list_write(const struct kv *kv, uint32_t kind, const struct kv_command *asked, uint8_t *out,
+                     size_t bytes_max);
 
 #endif

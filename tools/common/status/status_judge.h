@@ -142,6 +142,8 @@ enum status_severity {
     X(CLOCK_DIFFERS, "clock_differs", STATUS_NOTE, describe_clock_differs)                                             \
     /* it leads with leases, and has none, because `nodes` have not promised it */                                     \
     X(LEASE_UNUSED, "lease_unused", STATUS_NOTE, describe_lease_unused)                                                \
+    /* it leads, and its program keeps asking for the same due command */                                              \
+    X(TIMER_STUCK, "timer_stuck", STATUS_NOTE, describe_timer_stuck)                                                   \
     /* its state has no room, as its `message` says */                                                                 \
     X(NOT_STORED, "state_not_stored", STATUS_FAULT, describe_not_stored)                                               \
     /* its log takes no entries until a snapshot has made room; `message`, if set, says what hinders that */           \

@@ -133,6 +133,15 @@ static void judge_lease(struct status_check *check, const struct status_row *row
     }
 }
 
+static void judge_timer(struct status_check *check, const struct status_row *row)
+{
+    if (status_flag(json_object_get(row->json, "health"), "timer_stuck")) {
+        status_check_add(
+            check,
+            (struct status_cause){.kind = STATUS_CAUSE_TIMER_STUCK, .node = row->node, .since_ms = STATUS_UNKNOWN_MS});
+    }
+}
+
 void status_judge_program(struct status_check *check)
 {
     struct status_cause ahead = {.kind = STATUS_CAUSE_TIME_AHEAD, .since_ms = STATUS_UNKNOWN_MS};
@@ -144,6 +153,7 @@ void status_judge_program(struct status_check *check)
         }
         judge_release(check, row);
         judge_lease(check, row);
+        judge_timer(check, row);
 
         const uint64_t loaded = status_number(json_object_get(row->json, "comparison"), "load_differs");
         if (loaded != 0) {

@@ -109,3 +109,10 @@ void describe_lease_unused(struct line *line, const struct status_judgement *jud
     line_add(line_begin_advice(line),
              ": every voter must run, with read leases, the same election timeout, and dgraft 0.11.0 or later");
 }
+
+void describe_timer_stuck(struct line *line, const struct status_judgement *judged, const struct status_cause *cause)
+{
+    (void)judged;
+    line_add(line, "; warning: the program's timer stays due, so node %" PRIu64 " slows it down", cause->node);
+    line_add(line_begin_advice(line), ": check that `apply` ends what `next_due` reports");
+}

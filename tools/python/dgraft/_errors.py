@@ -62,8 +62,8 @@ class NotYet(NotDone):
 class Gap(NotDone):
     """From Caller.follow: events after the cursor are lost. Read the state with `query_at`, and follow from its cursor.
 
-    A member has only its newest `feed_mib` of events, and after a start only those since its snapshot or bookmark. A
-    cursor from before a restore is a gap, too.
+    A member has only its newest `feed_mib` of events, and after a crash only those since its snapshot or bookmark. A
+    cursor beyond the log or from before a restore is a gap, too.
     """
 
     cause = Cause.GAP

@@ -82,7 +82,9 @@ class State(Protocol):
 
 @dataclass(frozen=True)
 class Context:
-    """What `apply` can learn about its command. It is the same on all members, so the state may depend on it."""
+    """What `apply` can learn about its command. It is the same on all members, so the state may depend on it.
+
+    A read or a query gets that of the newest applied entry."""
 
     index: int  # the command's place in the log: it grows, with gaps
     term: int  # grows with each new leader
@@ -130,12 +132,14 @@ def publish(topic: str | bytes, data: Bytes = b'') -> None:
 
 
 def context() -> Context:
-    """Describes the command that `apply` was given. Raises RuntimeError anywhere else."""
+    """Describes the command that `apply` was given, or in a read or a query the newest applied entry.
+
+    Raises RuntimeError anywhere else."""
     found = c.Context()
     if not c.get_context(found):
         if current.replayed is not None:
             return current.replayed
-        raise RuntimeError('dgraft.context() describes the command that is being applied: call it only from apply')
+        raise RuntimeError('dgraft.context() describes an entry of the log: call it only from apply, a read or a query')
     return Context(found.index, found.term, found.time_ns, found.version)
 
 

@@ -296,6 +296,7 @@
     X(FEED_FAILOVER, "failovers that gave quiet consumers no gap")                                                     \
     X(ACT_TIMERS, "outages of a cluster with leases")                                                                  \
     X(TIMERS_ENDED, "leases that a due command ended")                                                                 \
+    X(TIMERS_READ, "reads of an item that expires")                                                                    \
     X(TIMERS_GONE, "runs of members that a due command ended")                                                         \
     X(TIMERS_STALL, "pauses and jumps in the log time of a leader with leases")                                        \
     X(TIMERS_BUSY, "slow callbacks and late loops of a program with leases")                                           \

@@ -32,6 +32,12 @@ void sim_feed_operate(struct sim_feed *feed)
     } else if (world->is_faulty && sim_random_chance(world->random, SIM_PERCENT(1))) {
         sim_feed_reopen(consumer);
     }
+
+    /* A clean close leaves its events to a start that any fault may strike. */
+    struct sim_life_member *member = sim_life_draw_idle(world);
+    if (member != NULL && world->is_faulty && sim_random_chance(world->random, SIM_PERCENT(1))) {
+        sim_life_restart(member);
+    }
 }
 
 void sim_feed_note_loss(struct sim_feed *feed)
@@ -174,6 +180,37 @@ static bool renews_cursors(struct sim_feed *feed)
     return true;
 }
 
+/* I-RESTART. The consumer is away while each member closes and starts, some of them twice. */
+static bool survives_rolling_restart(struct sim_feed *feed)
+{
+    struct sim_life_world *world = feed->world;
+    struct sim_feed_consumer *consumer = &feed->consumers[1];
+    const uint32_t gaps = consumer->gaps;
+    sim_feed_reopen_for(consumer, "", SETTLE_NS);
+    if (!sim_life_wait(world, NS_PER_S) || consumer->gaps != gaps) {
+        return !sim_check_broken(&world->run->check);
+    }
+
+    sim_feed_freeze(consumer, 2 * SETTLE_NS);
+    for (uint32_t i = 0; i < world->size + 2; i++) {
+        struct sim_life_member *member = &world->members[1 + i % world->size];
+        if (member->host.process.replica != NULL && !member->host.process.task.is_under_way) {
+            sim_life_restart(member);
+        }
+        if (!sim_life_wait(world, sim_life_draw_ms(world, 101, 1500))) {
+            return false;
+        }
+    }
+
+    sim_feed_freeze(consumer, 0);
+    if (!becomes_calm(world) || !catches_up(feed)) {
+        return false;
+    }
+    sim_feed_count(feed, SIM_COUNT_FEED_RESTARTED);
+    return consumer->gaps == gaps ||
+           sim_feed_fail(consumer, "I-RESTART", "has had a gap; the log ends with", sim_feed_newest(world));
+}
+
 static bool survives_restore(struct sim_feed *feed)
 {
     struct sim_life_world *world = feed->world;
@@ -220,6 +257,10 @@ static bool is_followed(struct sim_life_world *world)
     bool holds = sim_life_is_founded(world) && survives_faults(feed, 20000) && survives_faults(feed, 10000);
     if (holds && feed->large_rate == LARGE_RATE_MAX && feed->ring_bytes == ROOMY_BYTES) {
         holds = becomes_calm(world) && sim_feed_shares_link(feed) && catches_up(feed);
+    }
+
+    if (holds && feed->large_rate != LARGE_RATE_MAX && feed->ring_bytes == ROOMY_BYTES) {
+        holds = becomes_calm(world) && survives_rolling_restart(feed);
     }
 
     const uint64_t scene = sim_random_below(world->random, 3);

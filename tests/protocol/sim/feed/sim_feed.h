@@ -13,14 +13,16 @@
  *   I-AT      The index of a query's answer is that of the state which `query` saw.
  *   I-GAP     A cursor from before a restore is a gap. No other is, if the leader's process has applied all later
  *             commands, surely for the first time, and their events fill no more than a third of its ring.
- *   I-QUIET   A leader says "not yet" only if it has applied no matching event after the cursor.
+ *             A cursor that a consumer has made up may be one, too.
+ *   I-QUIET   A leader says "not yet" only if its log reaches the cursor, and has applied no matching event after it.
  *   I-FRESH   It does not say so if other events fill half of its ring. In a calm, no cursor of a steady consumer
  *             is older than 12 seconds, so that a failover gives it no gap.
+ *   I-RESTART A consumer that is away while the members close and start in turn gets no gap.
  *   I-FROZEN  While all consumers are frozen, every command is DONE, and the members forget the consumers.
  *   L-FEED    Soon after the faults, every consumer has all events.
  *
  *   L-FEED-LINK  On a narrow link, consumers make no command fail, and each of them still gets pages.
- *   T-FEED-LINK  Nine commands in ten then take less than 300 ms. */
+ *   T-FEED-LINK  Nine commands in ten then take less than 300 ms, and each consumer gets two pages in 12 s. */
 #ifndef SIM_FEED_H
 #define SIM_FEED_H
 
@@ -43,6 +45,7 @@ struct sim_feed_consumer {
     struct dgraft_feed_cursor cursor;
     uint32_t cursor_restores; /* how many there had been when it got that */
     bool wants_state;         /* its next call is a query, as in dgraft_caller_query_at */
+    bool has_skipped;         /* no member has given it that cursor */
     uint32_t gaps;
     uint32_t pages;
 

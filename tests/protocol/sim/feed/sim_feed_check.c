@@ -160,6 +160,9 @@ static void check_gap(const struct sim_feed_consumer *consumer, const struct sim
     const dgraft_index after = consumer->cursor.index;
     const dgraft_index applied = dgraft_driver_applied(member->host.process.driver);
     const bool has_applied_all = seen->first != 0 && after + 1 >= seen->first && after >= seen->doubted;
+    if (consumer->has_skipped) {
+        return;
+    }
     if (after >= applied || (has_applied_all && bytes_through(consumer, seen->last) <= feed->ring_bytes / 3)) {
         sim_feed_fail(consumer, "I-GAP", "gets a gap from a leader that has the events up to entry", applied);
     }
@@ -170,7 +173,10 @@ static void check_not_yet(const struct sim_feed_consumer *consumer, const struct
     const struct sim_feed *feed = consumer->feed;
     const dgraft_index settled = feed->members[member->id].settled;
     sim_feed_count(feed, SIM_COUNT_FEED_NOT_YET);
-    if (sim_feed_has_events(consumer, consumer->cursor.index, settled)) {
+    const dgraft_index last = dgraft_driver_serving(member->host.process.driver).last;
+    if (last != 0 && consumer->cursor.index > last) {
+        sim_feed_fail(consumer, "I-QUIET", "is told to wait, although the log ends with entry", last);
+    } else if (sim_feed_has_events(consumer, consumer->cursor.index, settled)) {
         sim_feed_fail(consumer, "I-QUIET", "is told to wait, although it has events up to entry", settled);
     } else if (bytes_through(consumer, settled) > feed->ring_bytes / 2) {
         sim_feed_fail(consumer, "I-FRESH", "keeps that cursor, although half the ring is filled by entry", settled);
@@ -248,6 +254,7 @@ void sim_feed_take_page(struct sim_feed_consumer *consumer)
     if (outcome->answer_bytes + DATA_BYTES_MAX > FEED_EVENTS_PAGE_BYTES) {
         sim_feed_count(feed, SIM_COUNT_FEED_FULL_PAGE);
     }
+    consumer->has_skipped = consumer->has_skipped && cursor.index == before.index;
     consumer->cursor = cursor;
     consumer->cursor_restores = feed->world->restores;
 }

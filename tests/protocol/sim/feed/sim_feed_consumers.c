@@ -73,6 +73,7 @@ static void begin_call(struct sim_feed_consumer *consumer)
         world->is_faulty && sim_feed_number(consumer) >= SIM_FEED_STEADY && !feed_cursor_is_empty(consumer->cursor);
     if (may_skip && sim_random_chance(world->random, SIM_PERCENT(3))) {
         consumer->cursor.index += sim_random_between(world->random, 1, 10);
+        consumer->has_skipped = true;
     }
 
     uint8_t bytes[sizeof consumer->cursor + SIM_LIFE_TEXT_BYTES];
@@ -113,6 +114,7 @@ static void end_call(struct sim_feed_consumer *consumer)
         const bool is_restored = consumer->cursor.cluster == consumer->feed->lost_cluster;
         sim_feed_count(consumer->feed, is_restored ? SIM_COUNT_FEED_RESTORED : SIM_COUNT_FEED_GAP);
         consumer->cursor = (struct dgraft_feed_cursor){0, 0};
+        consumer->has_skipped = false;
         consumer->gaps++;
     } else if (ask->outcome.ending == ENDING_REJECTED) {
         sim_check_fail(&world->run->check, "L-FEED: a call is refused: %s", ask->outcome.why);

@@ -7,7 +7,7 @@
 #define NARROW_NS     (12 * NS_PER_S)
 #define TIMEOUT_NS    (10 * NS_PER_S)
 #define COMMANDS      1200u /* that this takes at most */
-#define SLOW_SHARE    10u   /* one command in so many may be slow */
+#define SLOW_SHARE    10u   /* one command in this many may be slow */
 
 static void begin_backlog(struct sim_feed *feed)
 {
@@ -27,15 +27,20 @@ static bool judge_link(struct sim_feed *feed, uint32_t submitted)
         return sim_check_fail(&world->run->check, "L-FEED-LINK: %u commands fail beside consumers, at %llu bytes/s",
                               world->failed, (unsigned long long)link->bytes_per_s);
     }
+
+    /* A consumer whose first pages the full queue drops backs off for seconds, so a second page is only a target. */
+    uint64_t fewest = UINT64_MAX;
     for (const struct sim_feed_consumer *consumer = feed->consumers; consumer < feed->consumers + SIM_FEED_CONSUMERS;
          consumer++) {
-        if (consumer->pages < 2) {
+        if (consumer->pages == 0) {
             return sim_feed_fail(consumer, "L-FEED-LINK", "starves on a narrow link; its pages:", consumer->pages);
         }
+        fewest = dgraft_min(fewest, consumer->pages);
     }
 
-    sim_target_judge(world->run, SIM_TARGET_FEED_LINK, world->slow <= submitted / SLOW_SHARE,
-                     "%u of %u commands are slow beside consumers", world->slow, submitted);
+    sim_target_judge(world->run, SIM_TARGET_FEED_LINK, world->slow <= submitted / SLOW_SHARE && fewest >= 2,
+                     "%u of %u commands are slow beside consumers, of which one gets %llu pages", world->slow,
+                     submitted, (unsigned long long)fewest);
     sim_feed_count(feed, SIM_COUNT_FEED_NARROW);
     return true;
 }

@@ -35,7 +35,7 @@
 #define SIM_LIFE_COMMANDS_MAX 4000u
 #define SIM_LIFE_HOLDERS      8u
 #define SIM_LIFE_PADDING_MAX  6000u
-#define SIM_LIFE_BACKUP_BYTES 65536u /* at most */
+#define SIM_LIFE_BACKUP_BYTES 131072u /* at most */
 #define SIM_LIFE_SLOW_NS      (300 * NS_PER_MS)
 #define SIM_LIFE_DATE_NS      (1800000000 * NS_PER_S) /* in 2027 */
 #define SIM_LIFE_TEXT_BYTES   128u                    /* for an address, a directory or a list of members */
@@ -51,6 +51,7 @@ struct sim_life_data {
 struct sim_life_leases {
     dgraft_index newest;                         /* of its commands */
     uint64_t deadlines_ns[SIM_LIFE_HOLDERS];     /* 0: that holder has no lease */
+    uint64_t item_deadline_ns;                   /* of an item in a cache, which has no grace; 0: no item */
     dgraft_index runs[SIM_LIFE_MEMBERS_MAX + 1]; /* the index of each member's hello; 0: it is gone */
     uint64_t starts[SIM_LIFE_MEMBERS_MAX + 1];   /* name the processes that said them */
 };

@@ -4,6 +4,7 @@
 #include "sim_life.h"
 #include "wire/posix/min_max.h"
 
+#include <assert.h>
 #include <dgraft/admin.h>
 #include <dgraft/frame.h>
 #include <string.h>
@@ -98,6 +99,7 @@ static void end_fetch(struct sim_life_fetch *fetch)
 static bool take_piece(struct sim_life_fetch *fetch, const uint8_t *bytes, size_t size)
 {
     const bool is_header = fetch->offset < BACKUP_HEADER_BYTES;
+    assert(fetch->offset + size <= sizeof fetch->backup.bytes);
     memcpy(fetch->backup.bytes + fetch->offset, bytes, size);
     fetch->offset += size;
     if (is_header) {

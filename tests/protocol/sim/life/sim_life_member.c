@@ -138,6 +138,7 @@ void sim_life_crash(struct sim_life_member *member, enum sim_crash how)
 void sim_life_restart(struct sim_life_member *member)
 {
     sim_trace_line(&member->world->run->trace, member->id, "life: closes");
+    member->disk->crash_in = 0;
     sim_host_end(&member->host);
     sim_life_later(member->world, sim_life_draw_ms(member->world, 1, 100), SIM_LIFE_START, member->id);
 }

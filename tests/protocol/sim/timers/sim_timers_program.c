@@ -6,7 +6,10 @@
 #define ENDED_MAX  2u /* leases that one command ends */
 #define TIMEOUT_MS 60000u
 
-enum verb { VERB_RENEW = 1, VERB_HELLO, VERB_EXPIRE, VERB_GONE };
+/* Reads wait for one command, which may be from this long ago, or for a lease. */
+#define READ_LATE_NS (300 * NS_PER_MS)
+
+enum verb { VERB_RENEW = 1, VERB_HELLO, VERB_PUT, VERB_EXPIRE, VERB_GONE, VERB_DROP };
 
 /* A command of "life" that has this size begins with zeros. */
 struct command {
@@ -53,6 +56,11 @@ static uint64_t next_due(void *state, struct dgraft_replica_due *due)
         }
     }
 
+    if (leases->item_deadline_ns != 0 && leases->item_deadline_ns < command.due_ns) {
+        command.verb = VERB_DROP;
+        command.due_ns = leases->item_deadline_ns;
+    }
+
     if (command.due_ns <= sim_timers_log_time_ns(member)) {
         sim_timers_delay_command(member);
     }
@@ -77,6 +85,9 @@ static void check_due(const struct sim_life_member *member, const struct command
                       (unsigned long long)(command->due_ns - context->time_ns));
     }
 
+    if (command->verb == VERB_DROP) {
+        return; /* the item has no grace */
+    }
     for (const struct sim_timers_onset *onset = timers->onsets; onset < timers->onsets + SIM_TIMERS_ONSETS; onset++) {
         if (onset->term == context->term && context->time_ns >= onset->time_ns &&
             context->time_ns < onset->time_ns + SIM_TIMERS_GRACE_NS) {
@@ -183,6 +194,10 @@ static size_t apply_command(void *state, const void *bytes, size_t size, void *r
     } else if (command.verb == VERB_HELLO) {
         leases->runs[command.subject] = context.index;
         leases->starts[command.subject] = command.value;
+    } else if (command.verb == VERB_PUT) {
+        leases->item_deadline_ns = context.time_ns + command.value;
+    } else if (command.verb == VERB_DROP) {
+        leases->item_deadline_ns = leases->item_deadline_ns > context.time_ns ? leases->item_deadline_ns : 0;
     } else if (command.verb == VERB_EXPIRE) {
         end_leases(leases, context.time_ns);
     } else if (leases->runs[command.subject] == command.value) {
@@ -241,6 +256,48 @@ static bool submit_command(struct sim_life_member *member, struct command comman
            DGRAFT_REPLICA_STARTED;
 }
 
+/* I-DUE-READ */
+static void look_at_items(void *state, void *argument)
+{
+    const struct sim_life_member *member = state;
+    const struct sim_timers_process *process = argument;
+    const struct sim_timers *timers = member->world->timers;
+    const uint64_t deadline_ns = member->state.leases.item_deadline_ns;
+    struct dgraft_replica_context context;
+    if (!dgraft_replica_get_context(&context) || context.index < member->state.leases.newest) {
+        sim_life_fail(member, "I-DUE-READ", "gives a read the context of entry %llu",
+                      (unsigned long long)context.index);
+    } else if (timers->has_one_clock && deadline_ns != 0 && deadline_ns + READ_LATE_NS < process->read_at_ns) {
+        sim_life_fail(member, "I-DUE-READ", "reads an item that had expired %llu ms before the read began",
+                      (unsigned long long)((process->read_at_ns - deadline_ns) / NS_PER_MS));
+    }
+    member->world->run->counts.of[SIM_COUNT_TIMERS_READ]++;
+}
+
+static void end_read(void *argument, enum dgraft_replica_end end, const struct dgraft_replica_result *result)
+{
+    struct sim_timers_process *process = argument;
+    (void)end, (void)result;
+    process->read_at_ns = 0;
+}
+
+/* Reads the item, and renews it now and then. */
+static void use_item(struct sim_life_member *member)
+{
+    struct sim_life_world *world = member->world;
+    struct sim_timers_process *process = sim_timers_process_of(member);
+    const struct dgraft_replica_call call = {.done = end_read, .argument = process, .timeout_ms = TIMEOUT_MS};
+    if (process->read_at_ns == 0 &&
+        dgraft_replica_read_async(member->host.process.replica, look_at_items, &call) == DGRAFT_REPLICA_STARTED) {
+        process->read_at_ns = sim_life_wall_ns(member, world->now_ns);
+    }
+    if (member->state.leases.item_deadline_ns == 0) {
+        const uint64_t life_ns = sim_life_draw_ms(world, 300, 2000);
+        (void)submit_command(member, (struct command){.verb = VERB_PUT, .value = life_ns}, NULL);
+    }
+    sim_life_wake(member);
+}
+
 /* A steady holder has one call at a time at each member, so it reaches any leader that serves. */
 void sim_timers_call(struct sim_life_member *member)
 {
@@ -254,6 +311,7 @@ void sim_timers_call(struct sim_life_member *member)
         return;
     }
 
+    use_item(member);
     for (uint32_t holder = 0; holder < SIM_TIMERS_STEADY; holder++) {
         if (!process->renews[holder] && world->now_ns >= process->renew_at_ns[holder]) {
             const struct command renewal = {.verb = VERB_RENEW, .subject = holder, .value = SIM_TIMERS_LEASE_NS};

@@ -30,7 +30,13 @@ enum dgraft_status dgraft_driver_session_open(struct dgraft_driver *driver, stru
 const struct sessions *dgraft_driver_sessions(const struct dgraft_driver *driver, dgraft_index *applied)
 {
     static struct sessions sessions;
+    static struct session used[SESSIONS_MAX];
     sessions.count = driver->session_count;
+    sessions.latest = NULL;
+    for (uint32_t i = 0; i < sessions.count; i++) {
+        used[i].before = sessions.latest;
+        sessions.latest = &used[i];
+    }
     *applied = driver->status.core.applied;
     return driver->sessions != NULL ? driver->sessions : &sessions;
 }
@@ -191,6 +197,12 @@ bool dgraft_driver_is_behind(const struct dgraft_driver *driver)
 uint64_t dgraft_driver_fingerprint(const struct dgraft_driver *driver)
 {
     return driver->status.identity.cluster + 1;
+}
+
+size_t dgraft_driver_page_bytes(const struct dgraft_driver *driver, const struct dgraft_address *to)
+{
+    (void)driver, (void)to;
+    return SIZE_MAX;
 }
 
 void dgraft_driver_take_feed_request(struct dgraft_driver *driver, const struct dgraft_request *request,

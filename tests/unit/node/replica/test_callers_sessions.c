@@ -148,6 +148,11 @@ Test(callers_sessions, extra_ones_leave_room_for_first_ones)
     rig_run(&cluster, SETTLE_MS);
     cr_assert_eq(answer.result, DGRAFT_CLIENT_BUSY);
     (void)expect_done(CALLER_SUBMIT, expect_done(CALLER_OPEN, 0, 0), 1);
+
+    /* Their callers have gone, so they no longer count. */
+    rig_run(&cluster, EXTRA_IN_USE_NS / RIG_MS);
+    (void)expect_done(CALLER_OPEN, 0, 1);
+    (void)expect_done(CALLER_OPEN_EXTRA, 0, 2 * EXTRA_SESSIONS_BELOW + 1);
 }
 
 Test(callers_sessions, extra_openings_under_way_leave_room_for_a_first_one)

@@ -11,7 +11,7 @@
 enum { SEEDS = 8, HOLDERS = 100, CROWD = 100000, ENDED_AT_ONCE = 1024 };
 
 struct command {
-    enum { RENEW, RENEW_CROWD, EXPIRE, GONE, TICK } kind;
+    enum { RENEW, RENEW_CROWD, EXPIRE, GONE, TICK, SET_ALARM, RING } kind;
     unsigned id;
     unsigned ms;
 };
@@ -26,11 +26,14 @@ struct table {
     uint64_t gone_at_ns[DGRAFT_TEST_MEMBERS_MAX + 1];
     unsigned ticks;
     uint64_t index;
+    uint64_t time_ns;
+    uint64_t alarm_ns; /* a deadline that gets no grace; 0: none */
 };
 
 static struct dgraft_test *test;
 static uint64_t silence_limit_ns; /* 0: members are not watched */
 static unsigned ticks_from_version;
+static bool numbers_ticks;
 static size_t tick_size = sizeof(struct command);
 static unsigned asked, warnings;
 
@@ -59,6 +62,7 @@ static size_t apply(void *state, const void *bytes, size_t size, void *result)
     (void)dgraft_replica_get_context(&context);
 
     table->index = context.index;
+    table->time_ns = context.time_ns;
     if (command.kind == RENEW) {
         table->deadline_ns[command.id] = context.time_ns + command.ms * MS;
     } else if (command.kind == RENEW_CROWD) {
@@ -68,6 +72,10 @@ static size_t apply(void *state, const void *bytes, size_t size, void *result)
         end_leases(table, context.time_ns);
     } else if (command.kind == GONE) {
         table->gone_at_ns[command.id] = context.time_ns;
+    } else if (command.kind == SET_ALARM) {
+        table->alarm_ns = context.time_ns + command.ms * MS;
+    } else if (command.kind == RING) {
+        table->alarm_ns = table->alarm_ns <= context.time_ns ? 0 : table->alarm_ns;
     } else {
         table->ticks++;
     }
@@ -99,11 +107,15 @@ static uint64_t next_due(void *state, struct dgraft_replica_due *due)
             command = (struct command){.kind = GONE, .id = id};
         }
     }
+    if (table->alarm_ns != 0 && table->alarm_ns < at_ns) {
+        at_ns = table->alarm_ns;
+        command = (struct command){.kind = RING};
+    }
 
     asked++;
     due->size = sizeof command;
     if (ticks_from_version != 0 && due->version >= ticks_from_version) {
-        command.kind = TICK;
+        command = (struct command){.kind = TICK, .id = numbers_ticks ? table->ticks : 0};
         at_ns = 0;
         due->size = tick_size;
     }
@@ -371,6 +383,42 @@ Test(cluster_due, spares_live_holders_after_a_pause_of_the_only_member)
     expect_holders_survive(1, pause_only_member);
 }
 
+struct look {
+    struct table table;
+    struct dgraft_replica_context context;
+};
+
+static void look_at_table(void *state, void *argument)
+{
+    struct look *look = argument;
+    look->table = *(const struct table *)state;
+    cr_assert(dgraft_replica_get_context(&look->context));
+}
+
+/* The read begins before any member leads. */
+Test(cluster_due, holds_a_read_until_an_overdue_command_is_applied)
+{
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        open_cluster(seed, 3);
+        submit((struct command){SET_ALARM, 0, 5000});
+        const uint64_t alarm_ns = read_table().alarm_ns;
+        dgraft_test_stop(test, 1, DGRAFT_TEST_KILL);
+        dgraft_test_stop(test, 2, DGRAFT_TEST_KILL);
+        pass(15000);
+        dgraft_test_start(test, 1);
+
+        struct look look;
+        struct dgraft_replica *reader = dgraft_test_replica(test, seed % 2 == 0 ? 1 : 3);
+        cr_assert_eq(dgraft_replica_read(reader, look_at_table, &look, NULL, 0), DGRAFT_REPLICA_DONE);
+        cr_assert_eq(look.table.alarm_ns, 0, "seed %u", (unsigned)seed);
+        cr_assert(look.context.time_ns >= alarm_ns && look.context.index >= look.table.index);
+
+        submit((struct command){RENEW, 0, 1000});
+        cr_assert_geq(read_table().time_ns, look.context.time_ns);
+        close_cluster();
+    }
+}
+
 Test(cluster_due, is_not_asked_while_nothing_changes)
 {
     open_cluster(1, 3);
@@ -384,7 +432,7 @@ Test(cluster_due, is_not_asked_while_nothing_changes)
     close_cluster();
 }
 
-Test(cluster_due, begins_with_an_upgrade_and_is_paced_and_warned_of_once)
+Test(cluster_due, begins_with_an_upgrade_and_is_slowed_down_while_it_stays_due)
 {
     ticks_from_version = 2;
     open_cluster(1, 1);
@@ -392,11 +440,27 @@ Test(cluster_due, begins_with_an_upgrade_and_is_paced_and_warned_of_once)
     cr_assert_eq(read_table().ticks, 0);
 
     cr_assert_eq(dgraft_replica_upgrade(leader(), 2, NULL, 0), DGRAFT_REPLICA_DONE);
-    pass(9000);
+    pass(900);
     cr_assert_eq(warnings, 0);
-    pass(21000);
+    pass(19100);
     const unsigned ticks = read_table().ticks;
-    cr_assert(ticks > 2500 && ticks <= 3001, "%u ticks in 30 s", ticks);
+    pass(10000);
+    cr_assert(ticks > 100 && ticks <= 160, "%u ticks in 20 s", ticks);
+    cr_assert(read_table().ticks - ticks >= 9 && read_table().ticks - ticks <= 11);
+    cr_assert_eq(warnings, 1);
+
+    ticks_from_version = 0;
+    close_cluster();
+}
+
+Test(cluster_due, keeps_its_pace_while_the_commands_differ_and_is_warned_of_once)
+{
+    ticks_from_version = 1;
+    numbers_ticks = true;
+    open_cluster(1, 1);
+    pass(30000);
+    const unsigned ticks = read_table().ticks;
+    cr_assert(ticks > 2500 && ticks <= 3002, "%u ticks in 30 s", ticks);
     cr_assert_eq(warnings, 1);
 
     ticks_from_version = 0;

@@ -209,14 +209,14 @@ Test(cluster_feed, the_largest_command_comes_whole_and_a_larger_one_is_a_logged_
     close_cluster();
 }
 
-Test(cluster_feed, an_old_or_foreign_cursor_is_a_gap_and_an_early_one_waits)
+Test(cluster_feed, an_old_foreign_or_future_cursor_is_a_gap)
 {
     open_cluster(1, 500);
     const struct dgraft_feed_cursor first = consumer.cursor;
     consumer.cursor.index += 1000;
     submit(0);
-    cr_assert(follow("") == DGRAFT_REPLICA_NOT_DONE && result.cause == DGRAFT_CALLER_NOT_YET, "%s", result.why);
-    consumer.cursor.cluster++;
+    cr_assert(follow("") == DGRAFT_REPLICA_NOT_DONE && result.cause == DGRAFT_CALLER_GAP, "%s", result.why);
+    consumer.cursor = (struct dgraft_feed_cursor){first.cluster + 1, first.index};
     cr_assert(follow("") == DGRAFT_REPLICA_NOT_DONE && result.cause == DGRAFT_CALLER_GAP);
 
     for (int i = 0; i < 3; i++) {

@@ -59,7 +59,7 @@ static void next_page(struct place *place, uint32_t kind, const char *prefix, ui
                                      .key_bytes = prefix_bytes,
                                      .value = place->from,
                                      .value_bytes = place->from_bytes};
-    const size_t size = kv_list_write(kv, kind, &asked, page);
+    const size_t size = kv_list_write(kv, kind, &asked, page, SIZE_MAX);
     struct kv_list_reader reader;
     struct kv_pair pair = {.key_bytes = 0};
     uint32_t keys = 0;
@@ -200,7 +200,7 @@ Test(kv_list, a_page_of_any_bytes_is_read_to_its_end_at_most)
     for (uint32_t round = 0; round < 20000; round++) {
         const struct kv_command asked = {.key = (const uint8_t *)"", .value = (const uint8_t *)""};
         const uint32_t kind = kinds[round % 2];
-        const size_t whole = kv_list_write(kv, kind, &asked, page);
+        const size_t whole = kv_list_write(kv, kind, &asked, page, SIZE_MAX);
         const size_t size = draw((uint32_t)whole + 1);
         uint8_t *cut = malloc(size == 0 ? 1 : size);
         struct kv_list_reader reader;
