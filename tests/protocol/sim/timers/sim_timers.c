@@ -138,16 +138,6 @@ static uint64_t draw_outage_ns(struct sim_life_world *world)
     return sim_life_draw_ms(world, 100, sim_random_chance(world->random, SIM_PERCENT(70)) ? 6000 : 20000);
 }
 
-static bool clocks_agree(const struct sim_life_world *world)
-{
-    for (dgraft_node_id id = 1; id <= world->size; id++) {
-        if (sim_life_wall_ns(&world->members[id], 0) != sim_life_wall_ns(&world->members[1], 0)) {
-            return false;
-        }
-    }
-    return world->plan.date_ns == 0;
-}
-
 /* I-DUE-KEPT. An outage strikes the leader, any one member, or all of them. */
 static bool survives_outage(struct sim_timers *timers)
 {
@@ -159,7 +149,7 @@ static bool survives_outage(struct sim_timers *timers)
     const dgraft_node_id one = scope == 0 ? leader : (dgraft_node_id)sim_random_between(world->random, 1, world->size);
 
     timers->is_watching = true;
-    timers->has_one_clock = outage != OUTAGE_JUMP && outage != OUTAGE_FULL && clocks_agree(world);
+    timers->judges_reads = outage != OUTAGE_JUMP && outage != OUTAGE_FULL;
     timers->punctual_ns = UINT64_MAX;
     timers->struck = 0;
     timers->outage_term = timers->newest.term;

@@ -267,7 +267,7 @@ static void look_at_items(void *state, void *argument)
     if (!dgraft_replica_get_context(&context) || context.index < member->state.leases.newest) {
         sim_life_fail(member, "I-DUE-READ", "gives a read the context of entry %llu",
                       (unsigned long long)context.index);
-    } else if (timers->has_one_clock && deadline_ns != 0 && deadline_ns + READ_LATE_NS < process->read_at_ns) {
+    } else if (timers->judges_reads && deadline_ns != 0 && deadline_ns + READ_LATE_NS < process->read_at_ns) {
         sim_life_fail(member, "I-DUE-READ", "reads an item that had expired %llu ms before the read began",
                       (unsigned long long)((process->read_at_ns - deadline_ns) / NS_PER_MS));
     }
@@ -281,6 +281,16 @@ static void end_read(void *argument, enum dgraft_replica_end end, const struct d
     process->read_at_ns = 0;
 }
 
+/* The log time is no earlier than this. */
+static uint64_t earliest_wall_ns(const struct sim_life_world *world)
+{
+    uint64_t earliest_ns = UINT64_MAX;
+    for (dgraft_node_id id = 1; id <= world->size; id++) {
+        earliest_ns = dgraft_min(earliest_ns, sim_life_wall_ns(&world->members[id], world->now_ns));
+    }
+    return earliest_ns;
+}
+
 /* Reads the item, and renews it now and then. */
 static void use_item(struct sim_life_member *member)
 {
@@ -289,7 +299,7 @@ static void use_item(struct sim_life_member *member)
     const struct dgraft_replica_call call = {.done = end_read, .argument = process, .timeout_ms = TIMEOUT_MS};
     if (process->read_at_ns == 0 &&
         dgraft_replica_read_async(member->host.process.replica, look_at_items, &call) == DGRAFT_REPLICA_STARTED) {
-        process->read_at_ns = sim_life_wall_ns(member, world->now_ns);
+        process->read_at_ns = earliest_wall_ns(world);
     }
     if (member->state.leases.item_deadline_ns == 0) {
         const uint64_t life_ns = sim_life_draw_ms(world, 300, 2000);
