@@ -120,9 +120,14 @@ static enum lane_pace pace_of(const struct sender_yield *yield, dgraft_node_id i
     return dgraft_node_set_has(yield->yielding | yield->unawaited, id) ? LANE_AVOIDS_QUEUES : LANE_AT_FULL_SPEED;
 }
 
-/* Returns the followers that no call waits for, if the others suffice for a commit. A follower's call ends only when
- * that follower has the entry. With an even share of a full link it would fall behind by chance, and its calls would
- * time out although their commands are committed. */
+static bool is_quorum(dgraft_node_set ids, const struct dgraft_membership *members)
+{
+    return dgraft_node_set_majority(ids, members->voters) && dgraft_node_set_majority(ids, members->outgoing);
+}
+
+/* Returns the followers that no call waits for, and that a commit does not need. With even shares of a full link, all
+ * followers would be slow until one falls behind by chance. If that one's program has calls, they would time out
+ * although their commands are committed: a follower's call ends only when that follower has the entry. */
 static dgraft_node_set find_unawaited(const struct sender *sender)
 {
     const struct base *base = sender->base;
@@ -136,9 +141,12 @@ static dgraft_node_set find_unawaited(const struct sender *sender)
         }
     }
 
-    const bool suffice =
-        dgraft_node_set_majority(awaited, members->voters) && dgraft_node_set_majority(awaited, members->outgoing);
-    return suffice ? sender->peers->members.reached & ~awaited : 0;
+    /* Complete the quorum with followers that were part of it before. */
+    dgraft_node_set more = sender->peers->members.reached & ~sender->yield.far_behind & ~sender->yield.unawaited;
+    for (more &= members->voters | members->outgoing; more != 0 && !is_quorum(awaited, members); more &= more - 1) {
+        awaited |= dgraft_node_set_of(dgraft_node_set_first(more));
+    }
+    return is_quorum(awaited, members) ? sender->peers->members.reached & ~awaited : 0;
 }
 
 void dgraft_sender_yield_update(struct sender *sender)

@@ -6,7 +6,7 @@
  * not behind, those that yield only *trickle*: they have one small message in flight, and rest for about three times as
  * long as it took, or less if the link is fast.
  *
- * On such a full link, the followers whose programs wait for commands come first, if they suffice for a commit. Clients
+ * On such a full link, one quorum comes first, beginning with the followers whose programs wait for commands. Clients
  * yield on the same sign (sender_spare.h).
  *
  * Once commits stop, the majority may need such a follower, and it yields no longer. */
