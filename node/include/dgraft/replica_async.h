@@ -177,7 +177,7 @@ bool dgraft_replica_get_context(struct dgraft_replica_context *context);
  * service, return DGRAFT_REPLICA_NEVER until `version` has risen.
  *
  * While a command is overdue, as after an outage, linearizable reads and queries wait for that one command, unless the
- * log is full. Their context then has its time, so a read can skip the expired items that it has left for the next one.
+ * leader's disk is full or hangs. A read can skip the expired items that remain by the time in its context.
  *
  * If the same command is due at the same time 100 times in a row, the leader slows it down to one a
  * second, and the status says `timer_stuck`. To work off a longer backlog at full pace, let the command or its time

@@ -22,7 +22,7 @@
  *   L-FEED    Soon after the faults, every consumer has all events.
  *
  *   L-FEED-LINK  On a narrow link, consumers make no command fail, and each of them still gets pages.
- *   T-FEED-LINK  Nine commands in ten then take less than 300 ms, and each consumer gets two pages in 12 s. */
+ *   T-FEED-LINK  Nine commands in ten then take less than 300 ms. */
 #ifndef SIM_FEED_H
 #define SIM_FEED_H
 

@@ -9,6 +9,9 @@
 #define COMMANDS      1200u /* that this takes at most */
 #define SLOW_SHARE    10u   /* one command in this many may be slow */
 
+/* With room for only one datagram, the queue may drop each of a consumer's by bad timing. */
+#define QUEUE_BYTES_MIN (3 * SIM_SOCKET_DATAGRAM_BYTES)
+
 static void begin_backlog(struct sim_feed *feed)
 {
     for (struct sim_feed_consumer *consumer = feed->consumers; consumer < feed->consumers + SIM_FEED_CONSUMERS;
@@ -27,20 +30,15 @@ static bool judge_link(struct sim_feed *feed, uint32_t submitted)
         return sim_check_fail(&world->run->check, "L-FEED-LINK: %u commands fail beside consumers, at %llu bytes/s",
                               world->failed, (unsigned long long)link->bytes_per_s);
     }
-
-    /* A consumer whose first pages the full queue drops backs off for seconds, so a second page is only a target. */
-    uint64_t fewest = UINT64_MAX;
     for (const struct sim_feed_consumer *consumer = feed->consumers; consumer < feed->consumers + SIM_FEED_CONSUMERS;
          consumer++) {
-        if (consumer->pages == 0) {
+        if (consumer->pages < 2) {
             return sim_feed_fail(consumer, "L-FEED-LINK", "starves on a narrow link; its pages:", consumer->pages);
         }
-        fewest = dgraft_min(fewest, consumer->pages);
     }
 
-    sim_target_judge(world->run, SIM_TARGET_FEED_LINK, world->slow <= submitted / SLOW_SHARE && fewest >= 2,
-                     "%u of %u commands are slow beside consumers, of which one gets %llu pages", world->slow,
-                     submitted, (unsigned long long)fewest);
+    sim_target_judge(world->run, SIM_TARGET_FEED_LINK, world->slow <= submitted / SLOW_SHARE,
+                     "%u of %u commands are slow beside consumers", world->slow, submitted);
     sim_feed_count(feed, SIM_COUNT_FEED_NARROW);
     return true;
 }
@@ -60,7 +58,8 @@ bool sim_feed_shares_link(struct sim_feed *feed)
 
     const uint32_t submitted = world->submitted;
     const uint64_t queue_ms = sim_random_between(world->random, 40, 200);
-    world->network.link = (struct sim_link){bytes_per_s, bytes_per_s * queue_ms / 1000, SIM_SOCKET_DATAGRAM_BYTES, 0};
+    const uint64_t queue_bytes = dgraft_max(bytes_per_s * queue_ms / 1000, QUEUE_BYTES_MIN);
+    world->network.link = (struct sim_link){bytes_per_s, queue_bytes, SIM_SOCKET_DATAGRAM_BYTES, 0};
     world->failed = world->slow = 0;
     holds = holds && sim_life_wait(world, NARROW_NS) && judge_link(feed, world->submitted - submitted);
 
