@@ -176,8 +176,9 @@ bool dgraft_replica_get_context(struct dgraft_replica_context *context);
  * a clock steps back, so `apply` must check the deadline against its own `time_ns`. To add such a command to a running
  * service, return DGRAFT_REPLICA_NEVER until `version` has risen.
  *
- * While a command is overdue, as after an outage, linearizable reads and queries wait for that one command, unless the
- * leader's disk is full or hangs. A read can skip the expired items that remain by the time in its context.
+ * While a command is overdue, as after an outage, linearizable reads and queries wait for that one command. They do not
+ * if the log is full, or if a hanging disk or a long callback keeps the leader from applying the command that has set
+ * the deadline. A read can skip the expired items that remain, by the time in its context.
  *
  * If the same command is due at the same time 100 times in a row, the leader slows it down to one a
  * second, and the status says `timer_stuck`. To work off a longer backlog at full pace, let the command or its time

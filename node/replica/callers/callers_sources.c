@@ -16,9 +16,10 @@
 #define WORK_NS (100 * NS_PER_MS)
 
 /* A command's cost shows only when it is applied, and those in the log behind it cannot be taken back. So while others
- * use the cluster, too, a source passes no more than this, however cheap its commands have been. */
+ * use the cluster, too, a source passes no more than this, however cheap its commands have been. That costs a busy
+ * caller a fifth of its rate, so only others that call about every second count. */
 #define SHARED_MAX 192u
-#define SHARED_NS  (10 * NS_PER_S)
+#define SHARED_NS  (1500 * NS_PER_MS)
 
 static struct caller_source **find_link(struct caller_sources *sources, const struct dgraft_address *address)
 {

@@ -149,8 +149,10 @@ static bool survives_outage(struct sim_timers *timers)
     const dgraft_node_id one = scope == 0 ? leader : (dgraft_node_id)sim_random_between(world->random, 1, world->size);
 
     timers->is_watching = true;
-    timers->judges_reads =
-        outage != OUTAGE_JUMP && outage != OUTAGE_FULL && (outage != OUTAGE_HANG || world->size == 1);
+
+    /* Followers answer reads while their leader cannot apply, and so does not learn of new deadlines. */
+    const bool holds_up_leader = (outage == OUTAGE_HANG || outage == OUTAGE_BUSY) && world->size > 1;
+    timers->judges_reads = outage != OUTAGE_JUMP && outage != OUTAGE_FULL && !holds_up_leader;
     timers->punctual_ns = UINT64_MAX;
     timers->struck = 0;
     timers->outage_term = timers->newest.term;

@@ -11,7 +11,7 @@
  *   I-DUE-TIME   Its log time is not before the time that `next_due` returned, unless a clock has stepped back.
  *   I-DUE-GRACE  Nor is it within the grace after its leader began, or came back from a stall.
  *   I-DUE-KEPT   An outage ends no lease of a holder that renews it, and no run of a member that stays in touch.
- *   I-DUE-READ   A read at any member gets the context of its state. Unless clocks jump or disks fail, it
+ *   I-DUE-READ   A read at any member gets the context of its state. Unless clocks jump or the leader stalls, it
  *                finds no item that had expired when it began.
  *   I-DUE-IDLE   A cluster with nothing due writes nothing, and seldom calls `next_due`.
  *   L-DUE        Once the cluster has served for the grace and a second, no lease is overdue by more than 100 ms. The
@@ -61,7 +61,7 @@ struct sim_timers {
     struct sim_timers_process processes[SIM_LIFE_MEMBERS_MAX + 1];
     uint64_t heal_at_ns; /* when a brief partition ends; 0: no partition */
 
-    bool judges_reads;       /* in this outage no clock jumps, and no disk stops the timer alone */
+    bool judges_reads;       /* I-DUE-READ holds in this outage */
     bool is_watching;        /* I-DUE-KEPT holds */
     dgraft_node_set struck;  /* by the present outage */
     dgraft_term outage_term; /* in which that began */
