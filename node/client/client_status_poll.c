@@ -397,6 +397,9 @@ enum client_sender dgraft_client_status_poll_take(struct client_engine *client, 
     if (client->status_poll.unanswered > 0 && dgraft_client_status_poll_asked(client, answer)) {
         client->status_poll.unanswered--;
     }
+    if (answer->result == DGRAFT_CLIENT_BUSY && dgraft_client_cluster_has(&client->cluster, &frame->header)) {
+        dgraft_client_survey_note_busy(client, now_ns);
+    }
     if (answer->result != DGRAFT_CLIENT_OK ||
         !dgraft_client_report_read(answer->payload, answer->payload_bytes, &report)) {
         return judge_header(client, frame);

@@ -14,6 +14,10 @@
 
 #define SPARED_NS (2 * NS_PER_S)
 
+/* A member that answers BUSY is flooded. The cluster needs this long for an election and for the crowd's backlog, and
+ * the requests search by themselves meanwhile. */
+#define FLOODED_NS (20 * NS_PER_S)
+
 void dgraft_client_survey_note_asked(struct client_engine *client, dgraft_time_ns now_ns)
 {
     if (client->survey.quiet_since_ns == 0) {
@@ -25,7 +29,13 @@ void dgraft_client_survey_note_served(struct client_engine *client, dgraft_node_
 {
     /* The request that was just answered is still in the table. */
     const bool others_wait = client->ordinary_count > 1;
-    client->survey = (struct client_survey){.quiet_since_ns = others_wait ? now_ns : 0, .leader = leader};
+    client->survey =
+        (struct client_survey){.quiet_since_ns = others_wait ? now_ns : 0, .leader = leader, .vouched = leader};
+}
+
+void dgraft_client_survey_note_busy(struct client_engine *client, dgraft_time_ns now_ns)
+{
+    client->flooded_until_ns = now_ns + FLOODED_NS;
 }
 
 static bool has_waiting_request(const struct client_engine *client)
@@ -38,8 +48,8 @@ static bool has_waiting_request(const struct client_engine *client)
     return false;
 }
 
-/* A leader that a follower has just vouched for is only slow, and a crowd's questions would slow it further. It is still
- * asked now and then, or its silence would look like a blocked socket. */
+/* A leader that has just served, or that a follower has vouched for, may be only slow, and a crowd's questions would
+ * slow it further. It is still asked now and then, or its silence would look like a blocked socket. */
 static void ask_servers(struct client_engine *client, dgraft_time_ns now_ns)
 {
     struct client_survey *survey = &client->survey;
@@ -69,7 +79,8 @@ dgraft_time_ns dgraft_client_survey_wake(struct client_engine *client, dgraft_ti
     /* Fragments of a large request or answer show that the leader is at work. */
     const struct client_server *target = &client->servers.items[client->search.target];
     const dgraft_time_ns every_ns = EVERY_NS + client->id % SPREAD_NS;
-    const dgraft_time_ns due_ns = dgraft_max(survey->quiet_since_ns, target->fragment_at_ns) + every_ns;
+    const dgraft_time_ns quiet_since_ns = dgraft_max(survey->quiet_since_ns, target->fragment_at_ns);
+    const dgraft_time_ns due_ns = dgraft_max(quiet_since_ns, client->flooded_until_ns) + every_ns;
     if (now_ns < due_ns) {
         return due_ns;
     }
@@ -125,6 +136,9 @@ void dgraft_client_survey_take(struct client_engine *client, const struct dgraft
     if (survey->asked_at_ns == 0 || sender == NULL || address >= sender->address_count || survey->has_reached) {
         return;
     }
+
+    /* Members that are slow to answer are asked less often. */
+    survey->quiet_since_ns = dgraft_max(survey->quiet_since_ns, now_ns);
 
     const bool is_from_leader = leader == frame->header.from;
     const bool is_news = leader != survey->known && (is_from_leader || leader != survey->leader);

@@ -21,6 +21,10 @@
 /* A follower counts as heard for so many heartbeat intervals, so that one late answer drops no requests. */
 #define HEARD_HEARTBEATS 2u
 
+/* Clients ask silent members for their status several times a second, and pause after BUSY. So a few such answers soon
+ * quiet a whole crowd. */
+#define BUSY_EVERY 4u
+
 /* Larger requests are never dropped: they may have come in fragments, which have been acknowledged. */
 #define DROPPED_BYTES_MAX 1024u
 
@@ -106,6 +110,11 @@ bool dgraft_driver_overload_admit(struct driver_overload *overload, const struct
         overload->requests++;
     }
     return !overload->drops;
+}
+
+bool dgraft_driver_overload_answers_busy(struct driver_overload *overload, const struct dgraft_client_request *request)
+{
+    return request_is_brief_status(request) && overload->dropped_statuses++ % BUSY_EVERY == 0;
 }
 
 /* The members' own traffic makes no turn overloaded, or a follower that catches up would ignore its clients. Requests

@@ -174,6 +174,7 @@ static void serve(struct server *server, const struct dgraft_frame *frame, const
     server->requests += request->kind != DGRAFT_ADMIN_STATUS ? 1 : 0;
     if (request->kind == DGRAFT_ADMIN_STATUS) {
         answer.result = server->hides_status ? DGRAFT_CLIENT_REFUSED : DGRAFT_CLIENT_OK;
+        answer.result = server->is_flooded ? DGRAFT_CLIENT_BUSY : answer.result;
         world.statuses++;
         world.whole_statuses += request->payload_bytes == 0 ? 1 : 0;
         write_status(server, text, sizeof text);

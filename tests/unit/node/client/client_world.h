@@ -16,7 +16,8 @@ struct server {
     struct dgraft_transport *transport;
     struct dgraft_fragments *fragments; /* NULL until it receives or sends one */
     bool is_down;
-    bool is_stuck; /* it answers only requests for its status */
+    bool is_stuck;   /* it answers only requests for its status */
+    bool is_flooded; /* it answers BUSY instead of its status */
     bool is_refusing;
     bool declines;     /* it refuses all but its status, even as a follower */
     bool hides_status; /* it refuses requests for its status */

@@ -277,6 +277,17 @@ Test(search, a_client_that_waits_for_an_election_asks_each_server_three_times_a_
     cr_assert_eq(world.whole_statuses, 0, "a flooded member drops only the brief one");
 }
 
+Test(search, a_client_seldom_asks_members_that_are_flooded)
+{
+    meet_leader(10 * SECOND);
+    for (unsigned i = 1; i <= 3; i++) {
+        world.servers[i].is_stuck = world.servers[i].is_flooded = true;
+    }
+    world.statuses = 0;
+    cr_assert_eq(call(KV_GET), DGRAFT_KV_NOT_DONE);
+    cr_assert_leq(world.statuses, 3 * 8, "%u statuses", world.statuses);
+}
+
 static enum dgraft_port_report report_nothing(struct dgraft_transport *transport, dgraft_node_id id)
 {
     (void)transport, (void)id;
