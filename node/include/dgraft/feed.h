@@ -7,9 +7,9 @@
  * exactly once.
  *
  * A member has the newest `feed_mib` of events in memory, and keeps them across a clean restart. After a crash or a
- * leader's snapshot it has only those since its snapshot, or with a state on a disk, those of commands that were not yet
- * in its log. An older cursor is a gap, and so is one beyond the log or from before a restore. A consumer holds nothing
- * back: its pages get the bandwidth that commands leave, and the leader forgets it after three silent seconds. */
+ * leader's snapshot it has only those since its snapshot, or with a state on a disk, those of commands that were not
+ * yet in its log. An older cursor is a gap, and so is one beyond the log or from before a restore. A consumer holds
+ * nothing back: its pages get the spare bandwidth, and the leader forgets it after three silent seconds. */
 #ifndef DGRAFT_FEED_H
 #define DGRAFT_FEED_H
 

@@ -180,9 +180,8 @@ bool dgraft_replica_get_context(struct dgraft_replica_context *context);
  * if the log is full, or if a hanging disk or a long callback keeps the leader from applying the command that has set
  * the deadline. A read can skip the expired items that remain, by the time in its context.
  *
- * If the same command is due at the same time 100 times in a row, the leader slows it down to one a
- * second, and the status says `timer_stuck`. To work off a longer backlog at full pace, let the command or its time
- * change.
+ * If the same command is due at the same time 100 times in a row, the leader slows it down to one a second, and
+ * the status says `timer_stuck`. To work off a longer backlog at full pace, let the command or its time change.
  *
  * Give each kind of deadline its own command. If a delayed job's command also ended leases, they would get no grace.
  *
