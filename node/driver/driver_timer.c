@@ -59,8 +59,9 @@ void dgraft_driver_step_reads(struct dgraft_driver *driver)
         }
     }
 
-    driver->requests.reads.is_held = is_held;
-    if (dgraft_reads_next_event(&driver->requests, &event)) {
+    if (is_held) {
+        dgraft_reads_hold(&driver->requests);
+    } else if (dgraft_reads_next_event(&driver->requests, &event)) {
         dgraft_driver_step(driver, &event);
     }
 }

@@ -278,6 +278,8 @@ bool dgraft_upgrades_queue_first(struct requests *requests);
 enum dgraft_status dgraft_reads_submit(struct requests *requests, struct dgraft_read *read);
 /* Returns a READ for all reads that wait. */
 bool dgraft_reads_next_event(struct requests *requests, struct dgraft_event *event);
+/* Instead of that: leaves them waiting, without asking for a turn. */
+void dgraft_reads_hold(struct requests *requests);
 void dgraft_reads_take_index(struct requests *requests, const struct dgraft_action_read_ready *ready);
 /* Notes that this node comes closer to the index of the reads that wait. */
 void dgraft_reads_note_progress(struct requests *requests);

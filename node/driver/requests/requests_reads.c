@@ -121,15 +121,22 @@ static void take_in_reads(struct requests *requests)
     append_reads(queue, came);
 }
 
+void dgraft_reads_hold(struct requests *requests)
+{
+    take_in_reads(requests);
+    requests->reads.is_held = true;
+}
+
 bool dgraft_reads_next_event(struct requests *requests, struct dgraft_event *event)
 {
+    requests->reads.is_held = false;
     /* If all groups are in use, the reads wait for the next turn: an answer frees one. */
     if (requests->reads.groups_count == requests->reads.groups_max) {
         return false;
     }
 
     take_in_reads(requests);
-    if (requests->reads.queue.first == NULL || requests->reads.is_held) {
+    if (requests->reads.queue.first == NULL) {
         return false;
     }
 

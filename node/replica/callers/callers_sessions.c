@@ -123,9 +123,9 @@ void dgraft_callers_open_session(struct caller_request *request, const struct se
     }
 
     const bool is_extra = request->to.answer.kind == CALLER_OPEN_EXTRA;
-    if (is_extra && !extra_session_is_spare(dgraft_sessions_count_used(sessions, EXTRA_IN_USE_NS), callers->openings)) {
-        dgraft_callers_answer_plainly(request, DGRAFT_CLIENT_BUSY);
-    } else if (callers->openings == CALLER_OPENINGS_MAX || !evict_idle_sessions(request->replica, sessions)) {
+    const bool is_declined =
+        is_extra && !extra_session_is_spare(dgraft_sessions_count_used(sessions, EXTRA_IN_USE_NS), callers->openings);
+    if (is_declined || callers->openings == CALLER_OPENINGS_MAX || !evict_idle_sessions(request->replica, sessions)) {
         dgraft_callers_answer_plainly(request, DGRAFT_CLIENT_BUSY); /* until requests end, or sessions age */
     } else if (dgraft_callers_propose(request)) {
         callers->openings++;
